@@ -1,8 +1,24 @@
 // The layers of src/, lowest first. A folder imports only itself and earlier folders. In a folder with
 // parts, a part imports only itself and parts in earlier groups.
 export const LAYERS = {
-  base: [],
-  formats: [],
+  base: [
+    ['text', 'encodings'],
+    ['errors'],
+    ['log', 'time'],
+    ['tasks'],
+    ['disks'],
+    ['processes', 'threads'],
+    ['files'],
+  ],
+  formats: [
+    ['fields', 'earlier-releases'],
+    ['cluster', 'agents'],
+    ['snapshot'],
+    ['log', 'offsite'],
+    ['recovery'],
+    ['host', 'status'],
+    ['methods'],
+  ],
   etcd: [
     ['generated', 'bbolt', 'wal'],
     ['client', 'mvcc'],
@@ -39,6 +55,44 @@ export const LAYERS = {
   cli: [],
 };
 
+// The large parts have parts of their own, by the same rule. A file beside them can use them all.
+export const INNER_PARTS = {
+  'etcd/wal': [['records'], ['requests'], ['read', 'write']],
+  'etcd/mvcc': [['buckets'], ['changes'], ['live-keys', 'verify']],
+  'etcd/client': [['connection'], ['grpc-calls', 'http-pages']],
+  'host/config': [['yaml', 'sections'], ['of-etcd', 'draft'], ['load'], ['offsite']],
+  'host/discovery': [
+    ['programs', 'launch'],
+    ['systemd', 'pods'],
+    ['member'],
+    ['mismatches'],
+    ['draft-config'],
+  ],
+  'backup/stores': [['remote'], ['directory', 's3'], ['thread']],
+  'backup/catalog': [['verify'], ['ranking'], ['retention', 'storage'], ['import-export']],
+  'backup/offsite': [
+    ['store'],
+    ['signatures'],
+    ['stored-log'],
+    ['stored-copies'],
+    ['owner', 'retention'],
+    ['copy-upload'],
+    ['log-upload'],
+  ],
+  'health/assessment': [['members'], ['quorum', 'loss', 'protection', 'overview']],
+  'health/advice': [['commands'], ['stopped-etcd'], ['problems'], ['actions']],
+  'recovery/restore': [
+    ['operation'],
+    ['protocol', 'plan', 'hooks', 'inspect', 'old-data'],
+    ['steps'],
+    ['gate'],
+    ['report', 'planner'],
+    ['journal'],
+    ['runner'],
+  ],
+  'cli/snapshot': [['choose'], ['read', 'restore-keys', 'manage']],
+};
+
 // The libraries in the program. They are devDependencies, because the bundle contains them: users download none.
 const LIBRARIES = [
   '@aws-sdk/client-s3',
@@ -73,12 +127,14 @@ const only = (folder, inside, allowed) => ({
   from: { path: `^src/${folder}/` },
   to: { path: `^src/${inside}`, pathNot: `^src/${inside}(${allowed.join('|')})/` },
 });
-const layerRules = Object.entries(LAYERS).flatMap(([folder, groups], layer) => [
-  only(folder, '', Object.keys(LAYERS).slice(0, layer + 1)),
-  ...groups.flatMap((parts, group) =>
-    parts.map((part) => only(`${folder}/${part}`, `${folder}/`, [part, ...groups.slice(0, group).flat()])),
+const layerRules = [
+  ...Object.keys(LAYERS).map((folder, layer, all) => only(folder, '', all.slice(0, layer + 1))),
+  ...Object.entries({ ...LAYERS, ...INNER_PARTS }).flatMap(([folder, groups]) =>
+    groups.flatMap((parts, group) =>
+      parts.map((part) => only(`${folder}/${part}`, `${folder}/`, [part, ...groups.slice(0, group).flat()])),
+    ),
   ),
-]);
+];
 
 // Each package that speaks to the outside is imported in one place only.
 const owns = (name, packages, path) => ({
@@ -138,7 +194,9 @@ const PURE = {
     'extend-trust',
     'stored-window',
     'upload-time',
-    'log/(expire-pieces|piece-names|stored-facts)',
+    'expire-pieces',
+    'piece-names',
+    'stored-facts',
   ],
   'backup/archive': ['find-hole', 'choose-start', 'piece-retention', 'revision-trail'],
   'backup/histories': ['[a-z-]+'],
@@ -168,7 +226,7 @@ const PURE = {
   'health/doctor': ['checks/[a-z]+'],
 };
 export const pureFiles = Object.entries(PURE)
-  .map(([part, files]) => `${part}/(${files.join('|')})`)
+  .map(([part, files]) => `${part}/${part in INNER_PARTS ? '(|[a-z-]+/)' : ''}(${files.join('|')})`)
   .join('|');
 
 export default {
@@ -179,7 +237,7 @@ export default {
     owns('processes-start-in-base', 'execa|child_process', '^src/base/'),
     owns('stores-speak-s3', '@aws-sdk/[^/]+|@smithy/[^/]+|https?-proxy-agent', '^src/backup/stores/'),
     owns('cron-in-schedule', 'node-cron', '^src/backup/schedule/'),
-    owns('hash-wasm-in-base', 'hash-wasm', '^src/base/(bcrypt|crc32c)[.]ts$'),
+    owns('hash-wasm-in-base', 'hash-wasm', '^src/base/encodings/(bcrypt|crc32c)[.]ts$'),
     owns('compression-in-sealing', 'minizlib', '^src/backup/sealing/'),
     owns('age-in-sealing', 'age-encryption', '^src/backup/sealing/'),
     owns(
@@ -200,7 +258,7 @@ export default {
       to: {
         path: '^src/host/config/',
         // These read or edit the settings of etcd and Kubernetes, not those of the agent.
-        pathNot: '^src/host/config/(etcd-command|etcd-config-file|kubeconfig|pod-manifest-edit)[.]ts$',
+        pathNot: '^src/host/config/of-etcd/',
         dependencyTypesNot: ['type-only'],
       },
     },
@@ -210,7 +268,7 @@ export default {
       severity: 'error',
       from: { path: '^src/', pathNot: '^src/health/(assessment|advice)/' },
       to: {
-        path: '^src/health/history/raised-revisions[.]ts$|^src/health/assessment/(assess-loss|newest-data)[.]ts$',
+        path: '^src/health/history/raised-revisions[.]ts$|^src/health/assessment/loss/(assess-loss|newest-data)[.]ts$',
       },
     },
     {
@@ -228,7 +286,7 @@ export default {
       comment: 'The SDK would slow down the start of every command. Use RemoteCalls.',
       severity: 'error',
       from: { path: '^src/', pathNot: '^src/backup/stores/|^src/remote-thread[.]ts$' },
-      to: { path: '^src/backup/stores/(remote-jobs|s3-[a-z]+)[.]ts$' },
+      to: { path: '^src/backup/stores/(thread/remote-jobs|s3/s3-[a-z]+)[.]ts$' },
     },
     {
       name: 'http-sees-a-view',
@@ -255,13 +313,20 @@ export default {
     },
     {
       name: 'subfolders-of-a-part-are-private',
-      comment: 'A subfolder of a part, such as recovery/restore/plan/, is private to that part.',
+      comment: 'A subfolder of a part is private to that part, unless INNER_PARTS names it.',
       severity: 'error',
       from: { path: '^src/([^/]+/[^/]+)' },
       to: {
         path: '^src/(etcd|host|backup|health|recovery)/[^/]+/[^/]+/',
-        pathNot: '^src/($1|etcd/generated)/',
+        pathNot: `^src/($1|etcd/generated|${Object.keys(INNER_PARTS).join('|')})/`,
       },
+    },
+    {
+      name: 'restore-internals-are-private',
+      comment: 'Only a restore runs its protocol and its steps. Use Operations.',
+      severity: 'error',
+      from: { path: '^src/', pathNot: '^src/recovery/restore/' },
+      to: { path: '^src/recovery/restore/(protocol|steps|journal)/' },
     },
     {
       name: 'generated-code-is-for-the-client',

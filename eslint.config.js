@@ -37,7 +37,7 @@ const restrictedSyntax = [
 
 const dateNow = {
   selector: "CallExpression[callee.object.name='Date'][callee.property.name='now']",
-  message: 'Take a Clock: base/clock.ts.',
+  message: 'Take a Clock: base/time/clock.ts.',
 };
 const processExit = {
   selector: "CallExpression[callee.object.name='process'][callee.property.name='exit']",
@@ -96,7 +96,7 @@ export default defineConfig(
   },
   {
     files: ['src/**/*.ts'],
-    ignores: ['src/base/clock.ts'],
+    ignores: ['src/base/time/clock.ts'],
     rules: {
       'no-restricted-syntax': [
         'error',
@@ -106,7 +106,7 @@ export default defineConfig(
   },
   {
     // The advice itself, the text of the commands, and the hints of the public errors.
-    files: ['src/{health/advice,cli}/**/*.ts', 'src/base/error-codes.ts'],
+    files: ['src/{health/advice,cli}/**/*.ts', 'src/base/errors/error-codes.ts'],
     rules: {
       'no-restricted-syntax': ['error', ...restrictedSyntax, dateNow, processExit, processEnv, hasQuorum],
     },
@@ -117,7 +117,7 @@ export default defineConfig(
   },
   {
     // The one interpretation.
-    files: ['src/health/assessment/member-quorum.ts'],
+    files: ['src/health/assessment/members/member-quorum.ts'],
     rules: {
       'no-restricted-syntax': [
         'error',
@@ -127,7 +127,7 @@ export default defineConfig(
   },
   {
     // One table of public codes; splitting it would only hide half of them.
-    files: ['src/base/error-codes.ts'],
+    files: ['src/base/errors/error-codes.ts'],
     rules: { 'max-lines': 'off' },
   },
   {

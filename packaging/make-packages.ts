@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { formatBytes } from '../src/base/units.ts';
+import { formatBytes } from '../src/base/text/units.ts';
 import { buildDeb, type BuildFacts } from './build-deb.ts';
 import { buildTarball } from './build-tarball.ts';
 import { bundleAgent, type Bundle } from './bundle-agent.ts';

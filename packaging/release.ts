@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { execa } from 'execa';
 import { readFile, writeFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { messageOf } from '../src/base/agent-error.ts';
+import { messageOf } from '../src/base/errors/agent-error.ts';
 import { namesIn, pathExists } from '../src/base/files/directories.ts';
 import { listPackages } from './collect-licenses.ts';
 import { makePackages, ROOT, writeSums } from './make-packages.ts';

@@ -19,5 +19,5 @@ serveThreadJob(
     ...PROOF_JOBS,
     ...REPLAY_JOBS,
   },
-  async () => (await import('./backup/catalog/verification-jobs.ts')).VERIFICATION_JOBS,
+  async () => (await import('./backup/catalog/verify/verification-jobs.ts')).VERIFICATION_JOBS,
 );

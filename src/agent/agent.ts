@@ -1,11 +1,11 @@
 import { mkdir } from 'node:fs/promises';
 import type { PointContext } from '../backup/points/point-context.ts';
-import { AgentError, ignoreFullDisk } from '../base/agent-error.ts';
-import { systemClock } from '../base/clock.ts';
-import { lockDirectory } from '../base/directory-lock.ts';
+import { AgentError, ignoreFullDisk } from '../base/errors/agent-error.ts';
+import { lockDirectory } from '../base/files/directory-lock.ts';
 import { requireDirectorySync } from '../base/files/durable-file.ts';
+import { systemClock } from '../base/time/clock.ts';
 import { BackupCheck } from '../health/backups/check-backups.ts';
-import { leaseMethods } from '../recovery/restore/ended-leases.ts';
+import { leaseMethods } from '../recovery/restore/planner/ended-leases.ts';
 import { RestoreProofs } from '../recovery/sources/restore-proofs.ts';
 import { withoutStraySnapshots } from '../recovery/start-guard/own-stray.ts';
 import { followLog } from './background/follow-log.ts';

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
-import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
-import { repeat } from '../base/repeat.ts';
-import { runCheckedCommand } from '../base/run-command.ts';
+import { runCheckedCommand } from '../base/processes/run-command.ts';
+import { repeat } from '../base/tasks/repeat.ts';
+import type { Clock } from '../base/time/clock.ts';
 
 interface NotifierOptions {
   /** The notification socket of systemd. If unset, all calls do nothing. */

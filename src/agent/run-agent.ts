@@ -1,7 +1,7 @@
-import { systemClock } from '../base/clock.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
-import { sleepUnlessAborted } from '../base/time-limit.ts';
-import { takeEnvironment } from '../host/config/environment.ts';
+import { systemClock } from '../base/time/clock.ts';
+import { sleepUnlessAborted } from '../base/time/time-limit.ts';
+import { takeEnvironment } from '../host/config/load/environment.ts';
 import { startAgent, type Agent } from './agent.ts';
 import { disableIncrementalMarking } from './garbage-collection.ts';
 import type { AgentOptions } from './parts/agent-options.ts';

@@ -1,5 +1,6 @@
 import { Command, CommanderError, Option } from 'commander';
-import { AgentError, asAgentError } from '../base/agent-error.ts';
+import { AgentError, asAgentError } from '../base/errors/agent-error.ts';
+import { hasControlCharacters } from '../base/text/control-characters.ts';
 import { addChangesCommand } from './changes/command.ts';
 import { addCompletionCommand } from './completion/command.ts';
 import { addIdsCommand } from './completion/ids.ts';
@@ -15,7 +16,6 @@ import { addHistoryCommands } from './host/history.ts';
 import { addInstallCommands } from './host/install-commands.ts';
 import { addMemberCommands } from './host/member.ts';
 import { addStatusCommand } from './host/status.ts';
-import { refuseControlCharacters, requirePlainPath } from './refuse-control-characters.ts';
 import { addRestoreCommands } from './restore/run.ts';
 import { errorText, Session, type GlobalOptions, type RunInSession, type Surroundings } from './session.ts';
 import { addSetupCommands } from './setup/commands.ts';
@@ -159,5 +159,39 @@ function asksForJson(args: readonly string[]): boolean {
   return args.some(
     (arg, index) =>
       /^(-o=?|--output=)json$/.test(arg) || (arg === 'json' && /^(-o|--output)$/.test(args[index - 1] ?? '')),
+  );
+}
+
+/** The names in the help for values that are paths, or can be. */
+const PATH_NAME = /^(path|files?|directory|snapshots?|before|after)$/;
+
+/**
+ * Checks the paths in the options and arguments of a parsed command. Nobody could read such a path in a message, or paste it.
+ *
+ * @throws {AgentError} `USAGE`
+ */
+function refuseControlCharacters(command: Command): void {
+  const options = command.options.map((option) => ({
+    label: option.long ?? option.flags,
+    name: /[<[](\w+)/.exec(option.flags)?.[1] ?? '',
+    value: command.getOptionValue(option.attributeName()) as unknown,
+  }));
+  const positional = command.registeredArguments.map((argument, index) => ({
+    label: `<${argument.name()}>`,
+    name: argument.name(),
+    value: command.processedArgs[index] as unknown,
+  }));
+  for (const { label, name, value } of [...options, ...positional]) {
+    if (PATH_NAME.test(name)) for (const path of [value].flat()) requirePlainPath(label, path);
+  }
+  if (command.parent !== null) refuseControlCharacters(command.parent);
+}
+
+/** @throws {AgentError} `USAGE` if `path` is a text with control characters. */
+function requirePlainPath(label: string, path: unknown): void {
+  if (typeof path !== 'string' || !hasControlCharacters(path)) return;
+  throw new AgentError(
+    'USAGE',
+    `${label} ${JSON.stringify(path)}: a path must not contain control characters`,
   );
 }

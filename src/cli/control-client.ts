@@ -1,8 +1,11 @@
 import { once } from 'node:events';
 import { request, type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
-import { AgentError, messageOf, systemCodeOf } from '../base/agent-error.ts';
-import { isErrorCode, type ErrorCode } from '../base/error-codes.ts';
-import { limitGarbage } from '../base/limit-garbage.ts';
+import { AgentError, messageOf, systemCodeOf } from '../base/errors/agent-error.ts';
+import { isErrorCode, type ErrorCode } from '../base/errors/error-codes.ts';
+import { limitGarbage } from '../base/tasks/limit-garbage.ts';
+import { withTodaysFields } from '../formats/earlier-releases/former-fields.ts';
+import { FORMER_FIELDS } from '../formats/earlier-releases/former-names.ts';
+import { joinPart, PARTS_HEADER } from '../formats/earlier-releases/result-parts.ts';
 import {
   CONTROL_METHODS,
   controlLine,
@@ -11,11 +14,8 @@ import {
   type ControlParams,
   type ControlResult,
   type Progress,
-} from '../formats/control.ts';
-import { withTodaysFields } from '../formats/former-fields.ts';
-import { FORMER_FIELDS } from '../formats/former-names.ts';
-import { joinPart, PARTS_HEADER } from '../formats/result-parts.ts';
-import { FILE_ROUTE, type GivenFile } from '../formats/sent-file.ts';
+} from '../formats/methods/control.ts';
+import { FILE_ROUTE, type GivenFile } from '../formats/snapshot/sent-file.ts';
 
 interface ControlCall<M extends ControlMethod> {
   readonly socketPath: string;

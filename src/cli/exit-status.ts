@@ -1,5 +1,5 @@
-import { ERROR_CODES, type ErrorCode } from '../base/error-codes.ts';
-import type { OperationView } from '../formats/operation-view.ts';
+import { ERROR_CODES, type ErrorCode } from '../base/errors/error-codes.ts';
+import type { OperationView } from '../formats/recovery/operation-view.ts';
 
 type OperationPhase = OperationView['phase'];
 

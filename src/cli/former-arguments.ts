@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander';
-import { FORMER_COMMANDS, FORMER_OPTIONS, renamedText } from '../formats/former-names.ts';
+import { FORMER_COMMANDS, FORMER_OPTIONS, renamedText } from '../formats/earlier-releases/former-names.ts';
 
 type Warn = (text: string) => void;
 

@@ -1,5 +1,5 @@
 import type { Writable } from 'node:stream';
-import { AgentError, messageOf, systemCodeOf } from '../base/agent-error.ts';
+import { AgentError, messageOf, systemCodeOf } from '../base/errors/agent-error.ts';
 
 /** The state of an output stream. */
 interface WatchedOutput {

@@ -1,9 +1,9 @@
 import { createReadStream, fstatSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { isOutOfReach, openGiven, unreadablePath } from '../backup/catalog/open-given.ts';
-import { AgentError, asAgentError } from '../base/agent-error.ts';
-import type { GivenFile } from '../formats/sent-file.ts';
+import { isOutOfReach, openGiven, unreadablePath } from '../backup/catalog/import-export/open-given.ts';
+import { AgentError, asAgentError } from '../base/errors/agent-error.ts';
+import type { GivenFile } from '../formats/snapshot/sent-file.ts';
 import type { Session } from './session.ts';
 
 const STANDARD_INPUT = '/dev/stdin';

@@ -1,6 +1,6 @@
 import { createHmac, createPrivateKey, sign, type KeyObject } from 'node:crypto';
+import type { Signers } from '../formats/agents/signers.ts';
 import type { AgentSignature } from '../formats/offsite/copy-manifest.ts';
-import type { Signers } from '../formats/signers.ts';
 import { certificatesIn } from './certificate-chain.ts';
 import { readSecret } from './link/shared-secret.ts';
 import type { MeshOptions } from './mesh-options.ts';

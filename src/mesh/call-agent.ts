@@ -1,4 +1,4 @@
-import type { PeerMethod, PeerResult } from '../formats/peer-methods.ts';
+import type { PeerMethod, PeerResult } from '../formats/methods/peer-methods.ts';
 
 /** Calls a method of an agent and returns the checked result. The agent may be the local one. */
 export type CallAgent = <M extends PeerMethod>(

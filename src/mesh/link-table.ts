@@ -1,7 +1,7 @@
-import { AgentError } from '../base/agent-error.ts';
-import type { Clock } from '../base/clock.ts';
+import { AgentError } from '../base/errors/agent-error.ts';
+import { mismatchOf, type KeyMismatch } from '../base/errors/key-mismatch.ts';
 import type { Log } from '../base/log/log.ts';
-import { mismatchOf, type KeyMismatch } from '../base/key-mismatch.ts';
+import type { Clock } from '../base/time/clock.ts';
 import type { Link } from './link/link.ts';
 
 /** The state of the connection to one peer. */

@@ -1,4 +1,4 @@
-import { AgentError, messageOf } from '../base/agent-error.ts';
+import { AgentError, messageOf } from '../base/errors/agent-error.ts';
 import type { Log } from '../base/log/log.ts';
 
 interface ExchangeOptions {

@@ -5,7 +5,7 @@ import { createServer as createHttpsServer, Server as HttpsServer } from 'node:h
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { WebSocketServer, type WebSocket } from 'ws';
-import { AgentError, messageOf } from '../base/agent-error.ts';
+import { AgentError, messageOf } from '../base/errors/agent-error.ts';
 import { refuse, type FileServer } from './files/file-server.ts';
 import { allowedPeersOf } from './identify-peer.ts';
 import { MESH_PATH } from './link/dial.ts';

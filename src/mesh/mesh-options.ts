@@ -1,8 +1,8 @@
-import { AgentError } from '../base/agent-error.ts';
-import type { Clock } from '../base/clock.ts';
+import { AgentError } from '../base/errors/agent-error.ts';
 import type { Log } from '../base/log/log.ts';
-import { isLoopbackAddress } from '../base/loopback.ts';
-import type { Admission, NewHostRequest } from '../formats/new-host.ts';
+import { isLoopbackAddress } from '../base/text/loopback.ts';
+import type { Clock } from '../base/time/clock.ts';
+import type { Admission, NewHostRequest } from '../formats/agents/new-host.ts';
 
 export interface MeshPeer {
   /** The agent name of the peer. With TLS, a DNS name in its certificate. */

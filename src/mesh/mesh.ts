@@ -1,12 +1,14 @@
 import type { WebSocket } from 'ws';
-import { AgentError, messageOf } from '../base/agent-error.ts';
-import { ticketParams, ticketResult } from '../formats/mesh-frame.ts';
-import { parseMessage } from '../formats/parse-message.ts';
+import { AgentError, messageOf } from '../base/errors/agent-error.ts';
+import type { Log } from '../base/log/log.ts';
+import { repeat } from '../base/tasks/repeat.ts';
+import type { Clock } from '../base/time/clock.ts';
+import { ticketParams, ticketResult } from '../formats/agents/mesh-frame.ts';
+import { parseMessage } from '../formats/fields/parse-message.ts';
 import { downloadFile, type Download } from './files/download.ts';
 import { isFileId } from './files/file-request.ts';
 import { FileServer } from './files/file-server.ts';
 import { DownloadTickets } from './files/file-ticket.ts';
-import { followCertificates } from './follow-certificates.ts';
 import { authenticateFileRequest } from './identify-peer.ts';
 import { LinkTable, type LinkState } from './link-table.ts';
 import { Greeter } from './link/greeter.ts';
@@ -19,11 +21,12 @@ import {
   type MeshOptions,
   type MeshPeer,
   type MeshSettings,
+  type MeshTls,
   type RequestHandler,
 } from './mesh-options.ts';
 import { RefusalLog } from './refusal-log.ts';
 import { TaskSet } from './task-set.ts';
-import { readTlsMaterial, type TlsMaterial } from './tls-material.ts';
+import { readTlsMaterial, sameMaterial, type TlsMaterial } from './tls-material.ts';
 import { UnauthenticatedConnections, type Connection } from './unauthenticated-connections.ts';
 
 /** The connections to all other agents of the etcd cluster. Transports requests and files. */
@@ -250,4 +253,34 @@ class PeerMesh implements Mesh {
     const result = await this.request(peer, TICKET_METHOD, { fileId }, { signal });
     return parseMessage(ticketResult, result, `result of ${TICKET_METHOD} from ${peer}`).ticket;
   }
+}
+
+interface FollowOptions {
+  readonly files: MeshTls;
+  readonly self: string;
+  readonly clock: Clock;
+  readonly log: Log | undefined;
+  readonly signal: AbortSignal;
+  onChange(material: TlsMaterial): void;
+}
+
+const CHECK_INTERVAL_MS = 60_000;
+
+/**
+ * Checks every minute whether the certificate files have changed, and passes new certificates to
+ * `onChange`. During a renewal, certificate and key can be inconsistent. The listener then keeps
+ * the old ones, and the agent logs that.
+ */
+async function followCertificates(current: TlsMaterial, options: FollowOptions): Promise<void> {
+  const { clock, files, log, self, signal } = options;
+  let used = current;
+  const step = async (): Promise<void> => {
+    const found = await readTlsMaterial(files, self);
+    if (sameMaterial(found, used)) return;
+    options.onChange(found);
+    used = found;
+    log?.info({ certFile: files.certFile }, 'mesh listener uses the new certificate');
+  };
+  const job = { what: 'use the new mesh certificate files', everyMs: CHECK_INTERVAL_MS, step };
+  await repeat({ ...job, firstWaitMs: CHECK_INTERVAL_MS }, { clock, log }, signal).ended;
 }

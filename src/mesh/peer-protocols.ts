@@ -1,5 +1,5 @@
-import { AgentError, asAgentError } from '../base/agent-error.ts';
-import { FIRST_RELEASE_PROTOCOL } from '../formats/mesh-frame.ts';
+import { AgentError, asAgentError } from '../base/errors/agent-error.ts';
+import { FIRST_RELEASE_PROTOCOL } from '../formats/agents/mesh-frame.ts';
 import type { LinkState } from './link-table.ts';
 import type { Mesh } from './mesh.ts';
 

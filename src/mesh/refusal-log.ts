@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log/log.ts';
+import type { Clock } from '../base/time/clock.ts';
 
 const INTERVAL_MS = 60_000;
 /** Refusals from further addresses are only counted. */

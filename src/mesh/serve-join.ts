@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { TLSSocket } from 'node:tls';
-import { AgentError } from '../base/agent-error.ts';
-import { newHostRequest } from '../formats/new-host.ts';
-import { parseMessage } from '../formats/parse-message.ts';
+import { AgentError } from '../base/errors/agent-error.ts';
+import { newHostRequest } from '../formats/agents/new-host.ts';
+import { parseMessage } from '../formats/fields/parse-message.ts';
 import { refuse } from './files/file-server.ts';
 import type { AdmitHost } from './mesh-options.ts';
 import type { UnauthenticatedConnections } from './unauthenticated-connections.ts';

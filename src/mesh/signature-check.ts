@@ -1,5 +1,5 @@
 import { createHash, timingSafeEqual, verify, type X509Certificate } from 'node:crypto';
-import { AgentError, messageOf } from '../base/agent-error.ts';
+import { AgentError, messageOf } from '../base/errors/agent-error.ts';
 import { readPemFile } from '../base/files/input-file.ts';
 import type { AgentSignature } from '../formats/offsite/copy-manifest.ts';
 import { fingerprintOf } from '../host/identity/known-agents.ts';

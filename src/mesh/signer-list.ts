@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../base/agent-error.ts';
+import { messageOf } from '../base/errors/agent-error.ts';
 import type { Log } from '../base/log/log.ts';
-import { OneAtATime } from '../base/one-at-a-time.ts';
-import { parseAuditEvent } from '../formats/audit-record.ts';
-import type { Signers } from '../formats/signers.ts';
+import { OneAtATime } from '../base/tasks/one-at-a-time.ts';
+import type { Signers } from '../formats/agents/signers.ts';
+import { parseAuditEvent } from '../formats/host/audit-record.ts';
 import type { AuditLog } from '../host/audit/audit-log.ts';
 import { readSigners, writeSigners } from '../host/identity/signers-file.ts';
 import {

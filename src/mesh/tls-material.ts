@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureVersion } from 'node:tls';
-import { AgentError, messageOf } from '../base/agent-error.ts';
+import { AgentError, messageOf } from '../base/errors/agent-error.ts';
 import { readPemFile } from '../base/files/input-file.ts';
 import type { MeshTls } from './mesh-options.ts';
 import { hasDnsName } from './peer-certificate.ts';

@@ -1,9 +1,9 @@
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
-import type { OperationView } from '../../src/formats/operation-view.ts';
-import type { OperationPlan, RestorePlan, UndoPlan } from '../../src/formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import type { OperationView } from '../../src/formats/recovery/operation-view.ts';
+import type { OperationPlan, RestorePlan, UndoPlan } from '../../src/formats/recovery/plan.ts';
+import type { SnapshotManifest } from '../../src/formats/snapshot/snapshot-manifest.ts';
 import {
   inOwnSession,
   startLab,

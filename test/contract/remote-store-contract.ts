@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { RemoteStore } from '../../src/backup/stores/remote-store.ts';
-import { systemClock, type Clock } from '../../src/base/clock.ts';
+import type { RemoteStore } from '../../src/backup/stores/remote/remote-store.ts';
 import { createThrottle } from '../../src/base/threads/throttle.ts';
+import { systemClock, type Clock } from '../../src/base/time/clock.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 export interface RemoteStoreFixture extends AsyncDisposable {

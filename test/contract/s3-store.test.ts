@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll } from 'vitest';
-import { S3Store } from '../../src/backup/stores/s3-store.ts';
-import { systemClock } from '../../src/base/clock.ts';
+import { S3Store } from '../../src/backup/stores/s3/s3-store.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
 import { RUNS_ALL } from '../support/all-cases.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { shareS3Servers } from '../support/stores/s3-store-fixture.ts';

@@ -1,6 +1,6 @@
 import { levelOf } from '../../src/agent/page/level.ts';
-import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
-import type { PlanMeasurement } from '../../src/formats/restore-plan.ts';
+import type { PlanMeasurement } from '../../src/formats/recovery/plan.ts';
+import type { ClusterStatus } from '../../src/formats/status/cluster-status.ts';
 import type { TrueLoss } from './ledger.ts';
 
 // The first five checks of CONTRIBUTING.md. Each compares what the product said with what the lab saw. Pure.

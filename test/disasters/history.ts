@@ -1,4 +1,4 @@
-import { messageOf } from '../../src/base/agent-error.ts';
+import { messageOf } from '../../src/base/errors/agent-error.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import { until } from '../support/until.ts';
 import type { Outcome } from './client.ts';

@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
+import type { ClusterStatus } from '../../src/formats/status/cluster-status.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import { until } from '../support/until.ts';
 import { checkLook, greenViews } from './checks.ts';

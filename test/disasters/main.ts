@@ -1,7 +1,7 @@
 import { access } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { messageOf } from '../../src/base/agent-error.ts';
+import { messageOf } from '../../src/base/errors/agent-error.ts';
 import { median } from '../../tools/bench/paired-rounds.ts';
 import { builtEtcd } from '../../tools/programs/provide-etcd.ts';
 import { LIFEBOAT } from '../support/lab-cluster.ts';

@@ -1,5 +1,5 @@
-import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
-import type { Proposal } from '../../src/formats/restore-plan.ts';
+import type { Proposal } from '../../src/formats/recovery/plan.ts';
+import type { ClusterStatus } from '../../src/formats/status/cluster-status.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import { checkNothingLost, checkRevisions } from './checks.ts';
 import { repair } from './faults.ts';

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../src/formats/recovery/plan.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import { checkRevisions } from './checks.ts';
 import { adoptRespelledUrl, repairLogin } from './faults.ts';

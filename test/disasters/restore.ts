@@ -1,4 +1,4 @@
-import type { OperationView } from '../../src/formats/operation-view.ts';
+import type { OperationView } from '../../src/formats/recovery/operation-view.ts';
 import { until } from '../support/until.ts';
 import { checkLossNumbers, checkPlannedLoss, checkRestoreEnd, checkRevisions } from './checks.ts';
 import type { TrueLoss } from './ledger.ts';

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { ERROR_CODES } from '../../src/base/error-codes.ts';
+import { ERROR_CODES } from '../../src/base/errors/error-codes.ts';
 import { configKeys } from '../../tools/generate/config-keys.ts';
 import { errorGroups, generatedDocuments } from '../../tools/generate/documents.ts';
 
-const CODES = new URL('../../src/base/error-codes.ts', import.meta.url);
+const CODES = new URL('../../src/base/errors/error-codes.ts', import.meta.url);
 
 test('the generated documents are what the source says (`npm run docs` brings them up to date)', async () => {
   for (const { file, text } of await generatedDocuments()) {

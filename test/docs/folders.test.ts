@@ -2,9 +2,10 @@ import { readdir, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 
 const ROOT = new URL('../../', import.meta.url);
-const { LAYERS } = (await import(new URL('.dependency-cruiser.js', ROOT).href)) as {
-  LAYERS: Record<string, string[][]>;
-};
+const { LAYERS, INNER_PARTS } = (await import(new URL('.dependency-cruiser.js', ROOT).href)) as Record<
+  'LAYERS' | 'INNER_PARTS',
+  Record<string, string[][]>
+>;
 
 async function foldersIn(path: string): Promise<string[]> {
   const entries = await readdir(new URL(path, ROOT), { withFileTypes: true });
@@ -24,7 +25,7 @@ test('every folder of src has a layer', async () => {
   expect(await foldersIn('src/')).toEqual(Object.keys(LAYERS).toSorted());
 });
 
-test.each(Object.entries(LAYERS).filter(([, groups]) => groups.length > 0))(
+test.each(Object.entries({ ...LAYERS, ...INNER_PARTS }).filter(([, groups]) => groups.length > 0))(
   'every part of %s has a place in the order',
   async (folder, groups) => {
     expect(await foldersIn(`src/${folder}/`)).toEqual(groups.flat().toSorted());
@@ -35,9 +36,9 @@ test.each(['unit', 'integration'])('test/%s has only folders that src has', asyn
   expect(Object.keys(LAYERS)).toEqual(expect.arrayContaining(await foldersIn(`test/${project}/`)));
 });
 
-test('no folder of tests or tools has more than 30 files', async () => {
+test('no folder has more than 30 files', async () => {
   const counts = new Map<string, number>();
-  for (const top of ['test', 'tools']) {
+  for (const top of ['src', 'test', 'tools']) {
     for (const entry of await readdir(new URL(top, ROOT), { recursive: true, withFileTypes: true })) {
       if (entry.isFile()) counts.set(entry.parentPath, (counts.get(entry.parentPath) ?? 0) + 1);
     }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { METRICS } from '../../src/agent/monitoring/metric-definitions.ts';
-import { PROBLEM_IDS } from '../../src/formats/problem.ts';
+import { PROBLEM_IDS } from '../../src/formats/status/problem.ts';
 import { headingAnchors, readPage } from '../support/markdown.ts';
 import {
   alertsOf,

@@ -1,7 +1,7 @@
 import { Ajv } from 'ajv';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { configSchema } from '../../src/host/config/config-schema.ts';
+import { configSchema } from '../../src/host/config/sections/config-schema.ts';
 import { STAGES } from '../../tools/gate/jobs.ts';
 import { alternatives, uncommented } from '../support/example-alternatives.ts';
 import { markdownFiles, readPage } from '../support/markdown.ts';

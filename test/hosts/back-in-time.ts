@@ -1,5 +1,5 @@
-import type { RestorePlan } from '../../src/formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import type { RestorePlan } from '../../src/formats/recovery/plan.ts';
+import type { SnapshotManifest } from '../../src/formats/snapshot/snapshot-manifest.ts';
 import { removeSetAside } from './agent-on-host.ts';
 import { contentsOf, etcdctl, planOn, type HostScene } from './host-scene.ts';
 

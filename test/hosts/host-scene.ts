@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { AgentStatus } from '../../src/formats/control.ts';
-import type { OperationView } from '../../src/formats/operation-view.ts';
-import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import type { AgentStatus } from '../../src/formats/methods/control.ts';
+import type { OperationView } from '../../src/formats/recovery/operation-view.ts';
+import type { RestorePlan } from '../../src/formats/recovery/plan.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { makeDocumentedCertificates } from './documented-certificates.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';

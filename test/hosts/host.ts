@@ -3,7 +3,7 @@ import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { callAgent } from '../../src/cli/control-client.ts';
-import type { ControlMethod, ControlParams, ControlResult } from '../../src/formats/control.ts';
+import type { ControlMethod, ControlParams, ControlResult } from '../../src/formats/methods/control.ts';
 import { labFailure } from '../../tools/test-run/lab-failure.ts';
 import { until } from '../support/until.ts';
 import type { LabPlace } from './host-lab.ts';

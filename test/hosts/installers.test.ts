@@ -1,7 +1,7 @@
 import { copyFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../src/formats/recovery/plan.ts';
 import { askHelper, type UnitRequest } from '../../src/host/supervisor/control-helper.ts';
 import { variant } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';

@@ -3,15 +3,15 @@ import { existsSync } from 'node:fs';
 import { copyFile, cp, mkdir, readdir, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
+import type { ClusterStatus } from '../../src/formats/status/cluster-status.ts';
 import { CHECKOUT, VERSION } from '../package/package-files.ts';
 import { variant } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { openHostLab, type HostLab } from './host-lab.ts';
 import type { Host } from './host.ts';
-import { expectGoesBack, onlyMemberOf } from './single-host.ts';
 import { HAS_SNAPSHOT } from './set-up-cluster.ts';
+import { expectGoesBack, onlyMemberOf } from './single-host.ts';
 import { inBrackets, whyNoHosts } from './why-no-hosts.ts';
 
 const FILE = `etcd-lifeboat-${VERSION}.tgz`;

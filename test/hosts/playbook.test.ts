@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { appendFile, copyFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { shellCommand } from '../../src/base/shell-word.ts';
+import { shellCommand } from '../../src/base/text/shell-word.ts';
 import { buildRelease } from '../../tools/release/build-release.ts';
 import { etcdDirectory } from '../kubernetes/kubernetes-lab.ts';
 import { VERSION } from '../package/package-files.ts';

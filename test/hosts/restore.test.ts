@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../src/formats/snapshot/snapshot-manifest.ts';
 import { variant } from '../support/all-cases.ts';
 import { installAgents, killAgent, mainPids, offerPackages, removeSetAside } from './agent-on-host.ts';
 import { planBackInTime } from './back-in-time.ts';

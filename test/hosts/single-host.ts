@@ -2,7 +2,7 @@ import { copyFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
-import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../src/formats/recovery/plan.ts';
 import { quickPackage } from './agent-on-host.ts';
 import { openHostLab } from './host-lab.ts';
 import { PATIENT, type Host, type Outcome } from './host.ts';

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../src/formats/recovery/plan.ts';
 import { variant, withVariants } from '../support/all-cases.ts';
 import { PATIENT, type Host } from './host.ts';
 import {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { auditEvent } from '../../src/formats/audit-record.ts';
+import { auditEvent } from '../../src/formats/host/audit-record.ts';
 import { auditPath } from '../../src/host/audit/audit-files.ts';
 import { readLine } from '../../src/host/audit/audit-line.ts';
 import { flags } from '../cluster/obstacles.ts';

@@ -1,12 +1,12 @@
 import { readFile } from 'node:fs/promises';
-import type { RestorePlan } from '../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../src/formats/recovery/plan.ts';
 import { flags } from '../cluster/obstacles.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
+import { until } from '../support/until.ts';
 import { checkEnd, recordBefore } from './end-state.ts';
 import type { KillLane, LaneScene } from './kill-lane.ts';
 import { GONE_AT, SCENE_OF, type Path } from './paths.ts';
 import { settle, type Settled } from './settle.ts';
-import { until } from '../support/until.ts';
 
 /**
  * The agent that is killed.

@@ -1,14 +1,14 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { OperationView } from '../../src/formats/operation-view.ts';
+import type { OperationView } from '../../src/formats/recovery/operation-view.ts';
+import { mountSmallDisk } from '../support/host/small-disk.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
+import { until } from '../support/until.ts';
 import { checkEnd, recordBefore } from './end-state.ts';
 import { FAULTS, type Fault, type FaultName, type FaultScene } from './faults.ts';
 import type { KillLane, LaneScene } from './kill-lane.ts';
 import { begin } from './run-cell.ts';
 import { settle } from './settle.ts';
-import { mountSmallDisk } from '../support/host/small-disk.ts';
-import { until } from '../support/until.ts';
 
 export interface FaultResult {
   readonly end: string;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { OperationView } from '../../src/formats/operation-view.ts';
+import type { OperationView } from '../../src/formats/recovery/operation-view.ts';
 import type { LabHost } from '../support/lab-cluster.ts';
 import type { LaneScene } from './kill-lane.ts';
 import { typeCommand } from './type-command.ts';

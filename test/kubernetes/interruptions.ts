@@ -1,7 +1,8 @@
 import { expect } from 'vitest';
-import type { OperationView } from '../../src/formats/operation-view.ts';
+import type { OperationView } from '../../src/formats/recovery/operation-view.ts';
 import type { Host } from '../hosts/host.ts';
 import type { KubeadmSite } from './kubeadm-site.ts';
+import { KUBEADM_CONFIG } from './kubernetes-lab.ts';
 import {
   configMapsOn,
   controlPlaneOn,
@@ -10,7 +11,6 @@ import {
   kubectl,
   saveSnapshot,
 } from './on-nodes.ts';
-import { KUBEADM_CONFIG } from './kubernetes-lab.ts';
 
 const DROP_IN = '/run/systemd/system/lifeboat.service.d/crash.conf';
 

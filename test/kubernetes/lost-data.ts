@@ -2,7 +2,7 @@ import { appendFile, readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
-import type { ClusterStatus } from '../../src/formats/cluster-status.ts';
+import type { ClusterStatus } from '../../src/formats/status/cluster-status.ts';
 import { documentedCommands } from '../hosts/documented-commands.ts';
 import type { Host } from '../hosts/host.ts';
 import { joinCommandFor } from '../hosts/set-up-cluster.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { isPointSnapshot } from '../../src/formats/point-snapshot.ts';
+import { isPointSnapshot } from '../../src/formats/snapshot/point-snapshot.ts';
 import type { KubeadmSite } from './kubeadm-site.ts';
 import { expectNewDeploymentRuns, saveSnapshot } from './on-nodes.ts';
 import { Workload } from './workload.ts';

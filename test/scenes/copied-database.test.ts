@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../src/formats/snapshot/snapshot-manifest.ts';
 import {
   contentsOf,
   copy,

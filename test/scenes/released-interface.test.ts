@@ -5,7 +5,7 @@ import { PassThrough } from 'node:stream';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { buildProgram } from '../../src/cli/command-line.ts';
 import { acceptFormerArguments } from '../../src/cli/former-arguments.ts';
-import { FORMER_CODES } from '../../src/formats/former-names.ts';
+import { FORMER_CODES } from '../../src/formats/earlier-releases/former-names.ts';
 import { listDocumented, listSharedFormats } from '../../tools/release/list-interface.ts';
 import { recordedReleases } from '../../tools/release/recorded-releases.ts';
 import { namesIn, sectionsFor, useCluster, type Used } from '../../tools/release/use-cluster.ts';
@@ -15,7 +15,7 @@ import { MOUNTED } from '../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 // A program that was written against a release keeps working. If a test here fails, keep the old name
-// working (src/formats/former-names.ts). Never edit the recorded files.
+// working (src/formats/earlier-releases/former-names.ts). Never edit the recorded files.
 
 const ROOT = join(import.meta.dirname, '..', '..');
 const RELEASES = recordedReleases();

@@ -1,6 +1,6 @@
-import { commandTexts } from '../../src/formats/next-command.ts';
-import type { RestorePlan } from '../../src/formats/restore-plan.ts';
-import { isClosed, isEnded, isEnding } from '../../src/recovery/restore/phases.ts';
+import type { RestorePlan } from '../../src/formats/recovery/plan.ts';
+import { commandTexts } from '../../src/formats/status/next-command.ts';
+import { isClosed, isEnded, isEnding } from '../../src/recovery/restore/operation/phases.ts';
 import { nextCommands } from '../../src/recovery/restore/report/next-commands.ts';
 import { Breach } from './accidents.ts';
 import type { SimulatedAgent } from './host/simulated-agent.ts';

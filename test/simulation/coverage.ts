@@ -1,4 +1,4 @@
-import { operationPhase } from '../../src/formats/restore-journal.ts';
+import { operationPhase } from '../../src/formats/recovery/journal.ts';
 import { FAULT_KINDS } from './fault-kinds.ts';
 import type { SeriesTally } from './series.ts';
 

@@ -1,5 +1,5 @@
-import type { Epoch } from '../../src/formats/restore-journal.ts';
-import type { Goal, ParticipantReport } from '../../src/formats/restore-messages.ts';
+import type { Epoch } from '../../src/formats/recovery/journal.ts';
+import type { Goal, ParticipantReport } from '../../src/formats/recovery/messages.ts';
 
 /** A request from a coordinator: `restore.advance`, or `restore.promise` if it has no goal. */
 export interface Request {

@@ -1,11 +1,11 @@
-import type { TakeoverOrder } from '../../src/formats/restore-journal.ts';
-import type { OperatorRequest } from '../../src/formats/restore-messages.ts';
-import { isEnded } from '../../src/recovery/restore/phases.ts';
+import type { TakeoverOrder } from '../../src/formats/recovery/journal.ts';
+import type { OperatorRequest } from '../../src/formats/recovery/messages.ts';
+import { isEnded } from '../../src/recovery/restore/operation/phases.ts';
 import { CallFailed } from './accidents.ts';
 import type { FaultKind } from './fault-kinds.ts';
+import type { SimulatedHost } from './host/simulated-host.ts';
 import type { RestoreWorld } from './restore-world.ts';
 import type { SeededRandom } from './seeded-random.ts';
-import type { SimulatedHost } from './host/simulated-host.ts';
 
 type OperatorFault = Exclude<Extract<FaultKind, `operator ${string}`>, 'operator releases'>;
 

@@ -1,4 +1,4 @@
-import type { ParticipantReport } from '../../src/formats/restore-messages.ts';
+import type { ParticipantReport } from '../../src/formats/recovery/messages.ts';
 import { chooseSnapshot, type Candidate } from '../../src/recovery/restore/plan/choose-snapshot.ts';
 import type {
   CoordinatorEvent,

@@ -1,9 +1,9 @@
 import { majorityOf } from '../../src/base/majority.ts';
-import type { BallotDecision, BallotSlot, ParticipantPhase } from '../../src/formats/restore-journal.ts';
-import { isClosed } from '../../src/recovery/restore/phases.ts';
-import type { RestoreWorld } from './restore-world.ts';
+import type { BallotDecision, BallotSlot, ParticipantPhase } from '../../src/formats/recovery/journal.ts';
+import { isClosed } from '../../src/recovery/restore/operation/phases.ts';
 import type { SimulatedHost } from './host/simulated-host.ts';
 import type { SimulatedMachine } from './host/simulated-machine.ts';
+import type { RestoreWorld } from './restore-world.ts';
 
 const SLOTS = ['commit', 'acceptance'] as const satisfies readonly BallotSlot[];
 

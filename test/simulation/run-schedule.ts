@@ -1,14 +1,14 @@
-import type { OperationPhase } from '../../src/formats/restore-journal.ts';
-import { messageOf } from '../../src/base/agent-error.ts';
+import { messageOf } from '../../src/base/errors/agent-error.ts';
+import type { OperationPhase } from '../../src/formats/recovery/journal.ts';
 import { samplePlan } from '../support/control-samples.ts';
 import { calmDown } from './calm.ts';
 import { FAULT_ACTS } from './fault-acts.ts';
+import type { SimulatedHost } from './host/simulated-host.ts';
+import { chooseFrom, stockShelves } from './host/snapshot-shelves.ts';
 import { foundOf, RestoreWorld, type FaultSeen } from './restore-world.ts';
 import { REAL_RULES, type Rules } from './rules.ts';
 import type { Schedule } from './schedule.ts';
 import { SeededRandom } from './seeded-random.ts';
-import type { SimulatedHost } from './host/simulated-host.ts';
-import { chooseFrom, stockShelves } from './host/snapshot-shelves.ts';
 
 export interface RunResult {
   /** The broken invariant. Starts with its name. */

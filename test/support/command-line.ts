@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { EventEmitter } from 'node:events';
-import { systemClock } from '../../src/base/clock.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
 import { runCommandLine } from '../../src/cli/command-line.ts';
 import type { Surroundings } from '../../src/cli/session.ts';
 import { bundledThread } from './thread-programs.ts';

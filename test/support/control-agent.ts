@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { ControlHandlers } from '../../src/agent/http/control-handlers.ts';
 import { openControlServer, type ControlServer } from '../../src/agent/http/control-server.ts';
 import type { Log, LogFields } from '../../src/base/log/log.ts';
-import { type ControlMethod, CONTROL_METHODS } from '../../src/formats/control.ts';
+import { type ControlMethod, CONTROL_METHODS } from '../../src/formats/methods/control.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
 export interface ControlAgent extends AsyncDisposable {

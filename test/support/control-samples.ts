@@ -1,7 +1,7 @@
-import type { AgentStatus } from '../../src/formats/control.ts';
-import type { OperationView } from '../../src/formats/operation-view.ts';
-import type { RestorePlan, UndoPlan } from '../../src/formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import type { AgentStatus } from '../../src/formats/methods/control.ts';
+import type { OperationView } from '../../src/formats/recovery/operation-view.ts';
+import type { RestorePlan, UndoPlan } from '../../src/formats/recovery/plan.ts';
+import type { SnapshotManifest } from '../../src/formats/snapshot/snapshot-manifest.ts';
 
 // Sample responses of an agent in a cluster with three hosts. Each function applies the changes of
 // the test.

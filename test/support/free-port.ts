@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type ListenOptions, type Server } from 'node:net';
-import { systemCodeOf } from '../../src/base/agent-error.ts';
+import { systemCodeOf } from '../../src/base/errors/agent-error.ts';
 
 /**
  * Below the range for outgoing connections. The kernel could otherwise use a port before the test

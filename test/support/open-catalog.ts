@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { Catalog } from '../../src/backup/catalog/catalog.ts';
-import { SnapshotDirectory } from '../../src/backup/catalog/snapshot-directory.ts';
-import { systemClock } from '../../src/base/clock.ts';
+import { SnapshotDirectory } from '../../src/backup/catalog/storage/snapshot-directory.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 import { testVerifier } from './thread-programs.ts';
 

@@ -1,4 +1,4 @@
-import { AgentError } from '../../src/base/agent-error.ts';
+import { AgentError } from '../../src/base/errors/agent-error.ts';
 
 /** Returns 'read' if the function succeeds, else the error code or the error text. */
 export function outcomeOf(read: () => unknown): string {

@@ -1,4 +1,4 @@
-import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../src/formats/snapshot/snapshot-manifest.ts';
 
 /** Returns a valid manifest with the changes of the test. */
 export function sampleManifest(changes: Partial<SnapshotManifest> = {}): SnapshotManifest {

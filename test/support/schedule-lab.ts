@@ -6,9 +6,9 @@ import {
   type Schedule,
   type ScheduleOptions,
 } from '../../src/backup/schedule/start-schedule.ts';
-import type { Clock } from '../../src/base/clock.ts';
 import type { Log } from '../../src/base/log/log.ts';
-import { scheduleRecord, type ScheduleRecord } from '../../src/formats/schedule-record.ts';
+import type { Clock } from '../../src/base/time/clock.ts';
+import { scheduleRecord, type ScheduleRecord } from '../../src/formats/snapshot/schedule-record.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
 const TIMEOUT_MS = 10_000;

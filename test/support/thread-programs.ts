@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { bundleThread } from '../../packaging/bundle-agent.ts';
-import { openVerifier } from '../../src/backup/catalog/verifier.ts';
+import { openVerifier } from '../../src/backup/catalog/verify/verifier.ts';
 import type { ThreadProgram } from '../../src/base/threads/run-in-thread.ts';
 
 createRequire(import.meta.url)('./quick-node/quick-threads.cjs');

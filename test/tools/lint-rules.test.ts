@@ -27,10 +27,10 @@ test('only the assessment recommends commands that change members or data, and i
   ];
   for (const text of recommendations) {
     expect(await forbiddenIn(text, 'src/health/doctor/checks/data.ts')).toHaveLength(1);
-    expect(await forbiddenIn(text, 'src/health/advice/commands.ts')).toEqual([]);
+    expect(await forbiddenIn(text, 'src/health/advice/commands/commands.ts')).toEqual([]);
   }
   expect(await forbiddenIn(QUORUM, 'src/health/doctor/checks/data.ts')).toHaveLength(1);
-  expect(await forbiddenIn(QUORUM, 'src/health/assessment/member-quorum.ts')).toEqual([]);
+  expect(await forbiddenIn(QUORUM, 'src/health/assessment/members/member-quorum.ts')).toEqual([]);
 });
 
 const DOCTOR = 'src/health/doctor/checks/data.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { formatCount } from '../../src/base/units.ts';
-import type { SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import { formatCount } from '../../src/base/text/units.ts';
+import type { SnapshotManifest } from '../../src/formats/snapshot/snapshot-manifest.ts';
 import type { LabCluster } from '../../test/support/lab-cluster.ts';
 import { until } from '../../test/support/until.ts';
 import type { BenchmarkResult, BenchmarkRun } from './benchmark-result.ts';

@@ -5,17 +5,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { execa } from 'execa';
-import { decideCopies } from '../../src/backup/offsite/copy-retention.ts';
-import { systemClock } from '../../src/base/clock.ts';
+import { decideCopies } from '../../src/backup/offsite/retention/copy-retention.ts';
+import { systemClock } from '../../src/base/time/clock.ts';
 import type { AgentSignature } from '../../src/formats/offsite/copy-manifest.ts';
-import { snapshotManifest, type SnapshotManifest } from '../../src/formats/snapshot-manifest.ts';
+import { snapshotManifest, type SnapshotManifest } from '../../src/formats/snapshot/snapshot-manifest.ts';
 import { makeCertificates, type CertificateFiles } from '../../test/support/certificates.ts';
-import { startCountingFront, type CountingFront } from '../../test/support/stores/counting-front.ts';
 import { LIFEBOAT, startLab, type LabCluster } from '../../test/support/lab-cluster.ts';
+import { startCountingFront, type CountingFront } from '../../test/support/stores/counting-front.ts';
 import { MOUNTED } from '../../test/support/stores/directory-store-fixture.ts';
 import { startS3Server } from '../../test/support/stores/s3-server.ts';
-import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { copyAt, writeCopy } from '../../test/support/stores/write-copies.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { peakRssMib, peakRssOfRun, resetPeakRss } from './process-memory.ts';
 
 const USAGE = `Measures an agent with a bucket that nobody has pruned for years. It has a copy for each hour, signed

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fetchNodeRuntime } from '../../packaging/fetch-node-runtime.ts';
-import { shellWord } from '../../src/base/shell-word.ts';
+import { shellWord } from '../../src/base/text/shell-word.ts';
 import { runNodeText } from '../../src/host/install/install-layout.ts';
 
 /**

@@ -1,13 +1,13 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { formatCount, formatDuration } from '../../src/base/units.ts';
+import { formatCount, formatDuration } from '../../src/base/text/units.ts';
+import { putInTransactions } from '../../test/support/etcd/put-many.ts';
 import {
   killProcessesNaming,
   startLab,
   type LabCluster,
   type LabHost,
 } from '../../test/support/lab-cluster.ts';
-import { putInTransactions } from '../../test/support/etcd/put-many.ts';
 import { until } from '../../test/support/until.ts';
 import { Client, keyName } from './client.ts';
 import { restoreAndConfirm } from './confirm-restore.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { momentText } from '../../src/base/moment-text.ts';
+import { momentText } from '../../src/base/text/moment-text.ts';
 import type { LabHost } from '../../test/support/lab-cluster.ts';
 import type { Output } from './output.ts';
 import { typeCommand } from './type-command.ts';

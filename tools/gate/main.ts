@@ -3,7 +3,7 @@ import { execa } from 'execa';
 import { mkdir, readFile } from 'node:fs/promises';
 import { availableParallelism, constants } from 'node:os';
 import { join, relative } from 'node:path';
-import { messageOf } from '../../src/base/agent-error.ts';
+import { messageOf } from '../../src/base/errors/agent-error.ts';
 import { whyNotBuildable } from '../programs/provide-etcd.ts';
 import { whyNoKubernetes } from '../programs/provide-kubernetes.ts';
 import { filesOf, formatFailures, formatSum, sumOf } from '../test-run/report.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { configSchema } from '../../src/host/config/config-schema.ts';
+import { configSchema } from '../../src/host/config/sections/config-schema.ts';
 
 /** Returns the JSON Schema of the configuration. Editors support draft 7 best. */
 export function configJsonSchema(): object {

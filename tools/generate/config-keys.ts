@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { configSchema } from '../../src/host/config/config-schema.ts';
+import { configSchema } from '../../src/host/config/sections/config-schema.ts';
 
 /** A key of the configuration file, from the schema. */
 export interface ConfigKey {

@@ -1,13 +1,13 @@
 import { readFile } from 'node:fs/promises';
 import { format } from 'prettier';
 import { METRICS, type MetricDefinition } from '../../src/agent/monitoring/metric-definitions.ts';
-import { ERROR_CODES, isErrorCode, type ErrorCode } from '../../src/base/error-codes.ts';
+import { ERROR_CODES, isErrorCode, type ErrorCode } from '../../src/base/errors/error-codes.ts';
 import {
   FORMER_CODES,
   FORMER_METRICS,
   FORMER_SECTIONS,
   IGNORED_KEYS,
-} from '../../src/formats/former-names.ts';
+} from '../../src/formats/earlier-releases/former-names.ts';
 import { configJsonSchema } from './config-json-schema.ts';
 import { configKeys, type ConfigKey } from './config-keys.ts';
 
@@ -20,7 +20,7 @@ export interface GeneratedDocument {
 
 /** Returns the generated documents with their expected text. */
 export async function generatedDocuments(): Promise<GeneratedDocument[]> {
-  const source = await readFile(new URL('src/base/error-codes.ts', ROOT), 'utf8');
+  const source = await readFile(new URL('src/base/errors/error-codes.ts', ROOT), 'utf8');
   const documents = [
     { name: 'docs/errors.md', text: errorsDocument(source) },
     { name: 'docs/configuration.md', text: configurationDocument(configKeys()) },
@@ -66,7 +66,7 @@ Every error has one of these codes. The code appears in the log (\`err.code\`), 
 A code keeps its name and its meaning; [Former codes](#former-codes) lists the exceptions. New releases can add codes. *Retry* states whether the same call can
 succeed later without any change by you. The message next to the code states the cause.
 
-Generated from \`src/base/error-codes.ts\` by \`npm run docs\`.
+Generated from \`src/base/errors/error-codes.ts\` by \`npm run docs\`.
 
 ${sections.join('\n')}
 ${formerCodesSection()}`;

@@ -2,9 +2,9 @@ import { execa } from 'execa';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type * as z from 'zod';
-import type * as MeshFrame from '../../src/formats/mesh-frame.ts';
+import type * as MeshFrame from '../../src/formats/agents/mesh-frame.ts';
+import type * as PeerMethods from '../../src/formats/methods/peer-methods.ts';
 import type * as CopyManifest from '../../src/formats/offsite/copy-manifest.ts';
-import type * as PeerMethods from '../../src/formats/peer-methods.ts';
 import { importFrom, programIn } from './build-release.ts';
 import type { ReleaseInterface, SharedFormats } from './recorded-releases.ts';
 
@@ -38,8 +38,8 @@ export async function listDocumented(
 
 /** Lists the fields of the messages between agents and of the signed off-site files. */
 export async function listSharedFormats(checkout: string): Promise<SharedFormats | undefined> {
-  const methods = await importFrom<typeof PeerMethods>(checkout, 'formats/peer-methods.ts');
-  const frames = await importFrom<typeof MeshFrame>(checkout, 'formats/mesh-frame.ts');
+  const methods = await importFrom<typeof PeerMethods>(checkout, 'formats/*peer-methods.ts');
+  const frames = await importFrom<typeof MeshFrame>(checkout, 'formats/*mesh-frame.ts');
   const copies = await importFrom<typeof CopyManifest>(checkout, 'offsite/copy-manifest.ts');
   if (methods === undefined || frames === undefined || copies === undefined) return undefined;
   const found = [

@@ -2,7 +2,7 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { execa } from 'execa';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '../../src/base/agent-error.ts';
+import { messageOf } from '../../src/base/errors/agent-error.ts';
 import { pathExists } from '../../src/base/files/directories.ts';
 import type * as CreateIdentity from '../../src/host/identity/create-identity.ts';
 import type * as RecoveryFile from '../../src/host/identity/recovery-file.ts';

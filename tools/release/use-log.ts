@@ -1,6 +1,6 @@
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { LogStatus } from '../../src/formats/log-status.ts';
+import type { LogStatus } from '../../src/formats/log/log-status.ts';
 import type { LabCluster } from '../../test/support/lab-cluster.ts';
 import { until } from '../../test/support/until.ts';
 import { recordingOutputs, type Used } from './use-cluster.ts';

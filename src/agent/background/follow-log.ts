@@ -1,19 +1,19 @@
 import type { Archive } from '../../backup/archive/archive.ts';
 import { chainName } from '../../backup/archive/piece-names.ts';
-import { isBaseFrom } from '../../backup/catalog/base-index.ts';
+import { isBaseFrom } from '../../backup/catalog/ranking/base-index.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
 import { storeRestoredBase } from '../../backup/points/restored-base.ts';
-import { messageOf } from '../../base/agent-error.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import type { RepeatedJob } from '../../base/repeat.ts';
-import { withoutEnded } from '../../formats/history.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import type { RepeatedJob } from '../../base/tasks/repeat.ts';
+import { withoutEnded } from '../../formats/cluster/history.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { forkFinder } from '../../health/forks/find-forks.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { isLearnerWithoutSnapshots, voterOf, type LearnerParts } from '../parts/learner.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
 import { saveBase } from '../parts/track-snapshot.ts';
 import { unlessRestoring } from '../parts/unless-restoring.ts';
-import { forkFinder } from '../../health/forks/find-forks.ts';
 
 type Parts = Pick<
   AgentParts,

@@ -1,5 +1,5 @@
 import type { PointContext } from '../../backup/points/point-context.ts';
-import type { RepeatedJob } from '../../base/repeat.ts';
+import type { RepeatedJob } from '../../base/tasks/repeat.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { sourcesOf } from '../parts/planner.ts';
 import { unlessRestoring } from '../parts/unless-restoring.ts';

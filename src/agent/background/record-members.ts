@@ -1,11 +1,11 @@
-import { lookAt } from '../../base/directory-access.ts';
-import type { RepeatedJob } from '../../base/repeat.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import type { RepeatedJob } from '../../base/tasks/repeat.ts';
 import { readMembers } from '../../etcd/client/cluster-reads.ts';
-import { isLearnerRefusal } from '../../etcd/client/grpc-failure.ts';
+import { isLearnerRefusal } from '../../etcd/client/connection/grpc-failure.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
-import { readLogBeginning } from '../../etcd/wal/read-beginning.ts';
-import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
-import type { KnownMember, LineageRecord } from '../../formats/generation.ts';
+import { readLogBeginning } from '../../etcd/wal/read/read-beginning.ts';
+import { readLogIdentity } from '../../etcd/wal/read/read-identity.ts';
+import type { KnownMember, LineageRecord } from '../../formats/cluster/generation.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { voterOf, type LearnerParts } from '../parts/learner.ts';
 

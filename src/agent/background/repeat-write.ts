@@ -1,4 +1,4 @@
-import type { RepeatedJob } from '../../base/repeat.ts';
+import type { RepeatedJob } from '../../base/tasks/repeat.ts';
 
 const RETRY_MS = 5000;
 

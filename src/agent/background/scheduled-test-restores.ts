@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { startSchedule, type Schedule } from '../../backup/schedule/start-schedule.ts';
-import { FIRST_TEST_RESTORE_RECORD } from '../../formats/first-shape.ts';
+import { FIRST_TEST_RESTORE_RECORD } from '../../formats/earlier-releases/first-shape.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 
 type Parts = Pick<

@@ -1,5 +1,5 @@
-import type { RepeatedJob } from '../../base/repeat.ts';
-import { withOwnSignal } from '../../base/time-limit.ts';
+import type { RepeatedJob } from '../../base/tasks/repeat.ts';
+import { withOwnSignal } from '../../base/time/time-limit.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { planner } from '../parts/planner.ts';
 

@@ -1,6 +1,6 @@
 import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot.ts';
-import { asAgentError } from '../../base/agent-error.ts';
-import type { SaveResult } from '../../formats/snapshot-results.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import type { SaveResult } from '../../formats/snapshot/snapshot-results.ts';
 import type { ControlContext } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { trackSnapshot } from '../parts/track-snapshot.ts';

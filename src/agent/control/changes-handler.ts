@@ -1,5 +1,5 @@
 import { hasSameName } from '../../backup/archive/piece-names.ts';
-import { canBeLatest } from '../../backup/catalog/grade.ts';
+import { canBeLatest } from '../../backup/catalog/verify/grade.ts';
 import { chooseCluster } from '../../backup/changes/choose-cluster.ts';
 import { chooseRevisions } from '../../backup/changes/choose-revisions.ts';
 import { WriteTimes } from '../../backup/changes/log-marks.ts';
@@ -9,21 +9,21 @@ import {
   type FileToWalk,
   type RouteToReplay,
 } from '../../backup/changes/walk-revisions.ts';
-import type { Piece } from '../../backup/pieces/log-source.ts';
 import { chainsOf, sinceLastEnd, type Chain } from '../../backup/histories/group-files.ts';
 import { findHistory, recordsOfHost } from '../../backup/histories/map-histories.ts';
+import type { Piece } from '../../backup/pieces/log-source.ts';
 import { lastTimeOf, routesOf } from '../../backup/points/point-bases.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
-import { asAgentError } from '../../base/agent-error.ts';
-import { limitGarbage } from '../../base/limit-garbage.ts';
-import { orTimeout } from '../../base/time-limit.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { limitGarbage } from '../../base/tasks/limit-garbage.ts';
+import { orTimeout } from '../../base/time/time-limit.ts';
 import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
-import type { ChangeRecord, ChangesQuery, ChangesResult, KeyChange } from '../../formats/changes.ts';
-import { committedRevisionOf } from '../../formats/committed-revision.ts';
-import { compareHistories, historyIdOf } from '../../formats/history.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { endedText } from '../../health/advice/history-problems.ts';
+import { compareHistories, historyIdOf } from '../../formats/cluster/history.ts';
+import type { ChangeRecord, ChangesQuery, ChangesResult, KeyChange } from '../../formats/log/changes.ts';
+import { committedRevisionOf } from '../../formats/snapshot/committed-revision.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { endedText } from '../../health/advice/problems/history-problems.ts';
 import { gatherLog } from '../../recovery/sources/gather-log.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';

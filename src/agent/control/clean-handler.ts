@@ -1,11 +1,11 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
 import type { SetAside } from '../../etcd/data-directory/list-set-aside.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
-import type { ControlParams, ControlResult } from '../../formats/control.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
-import { decideClean, type CleanChoice } from '../../recovery/restore/decide-clean.ts';
-import { findSetAside, removeSetAside } from '../../recovery/restore/set-aside.ts';
+import type { ControlParams, ControlResult } from '../../formats/methods/control.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
+import { decideClean, type CleanChoice } from '../../recovery/restore/old-data/decide-clean.ts';
+import { findSetAside, removeSetAside } from '../../recovery/restore/old-data/set-aside.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { voterOf } from '../parts/learner.ts';

@@ -1,5 +1,5 @@
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { newestOperation } from '../../health/assessment/current-operation.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
+import { newestOperation } from '../../health/assessment/overview/current-operation.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { withActualLoss, withActualLosses } from '../status/actual-losses.ts';

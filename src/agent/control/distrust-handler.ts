@@ -1,7 +1,7 @@
-import { listCopies } from '../../backup/offsite/list-copies.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { ControlParams, ControlResult } from '../../formats/control.ts';
-import type { Signers } from '../../formats/signers.ts';
+import { listCopies } from '../../backup/offsite/stored-copies/list-copies.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import type { Signers } from '../../formats/agents/signers.ts';
+import type { ControlParams, ControlResult } from '../../formats/methods/control.ts';
 import { fingerprintOf } from '../../host/identity/known-agents.ts';
 import { endOfTrust, isAbout, missingIn, type Signer } from '../../host/identity/signers.ts';
 import type { AgentList } from '../../mesh/invitation/agent-list.ts';

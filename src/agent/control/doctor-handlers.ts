@@ -1,20 +1,28 @@
+import { dirname } from 'node:path';
+import { endorseAgents } from '../../backup/offsite/copy-upload/endorse-agents.ts';
+import { knowsRightToWrite, lookAtStore } from '../../backup/offsite/owner/look-at-store.ts';
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
-import { messageOf } from '../../base/agent-error.ts';
-import { isUnanswered, unlessLate } from '../../base/within-time.ts';
-import { reportOf, type HostReport } from '../../formats/doctor-report.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { DoctorContext } from '../../health/doctor/context.ts';
+import { asAgentError, messageOf } from '../../base/errors/agent-error.ts';
+import { pathExists } from '../../base/files/directories.ts';
+import { readTextIfPresent } from '../../base/files/durable-file.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
+import { isUnanswered, noAnswerText, unlessLate } from '../../base/time/within-time.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { reportOf, type HostReport } from '../../formats/status/doctor-report.ts';
+import type { DoctorContext, SettingsFacts, StoreFacts } from '../../health/doctor/context.ts';
 import { checkOfSilentAgent, examineHost } from '../../health/doctor/examine-host.ts';
-import type { Environment } from '../../host/config/environment.ts';
+import type { Environment } from '../../host/config/load/environment.ts';
+import { offsiteHashes } from '../../host/config/offsite/compare-offsite.ts';
+import { findKitGap } from '../../host/config/offsite/find-kit-gap.ts';
+import { readBucketCa } from '../../host/identity/bucket-ca.ts';
+import { recoveryPathOf } from '../../host/identity/recovery-file.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
-import type { AgentParts } from '../parts/agent-parts.ts';
+import type { AgentParts, Offsite } from '../parts/agent-parts.ts';
 import { configReaders } from '../parts/config-readers.ts';
 import { requireConfiguredEtcd } from '../parts/require-configured-etcd.ts';
 import { staleAfterSeconds } from '../parts/stale-snapshot.ts';
 import { unlessRestoring } from '../parts/unless-restoring.ts';
 import { readOwnVitals } from '../status/vitals.ts';
-import { examineSettings } from './examine-settings.ts';
-import { examineStore } from './examine-store.ts';
 
 type PeerMethod = (peer: string, params: unknown, signal: AbortSignal) => Promise<unknown>;
 
@@ -144,4 +152,99 @@ async function reportOfPeer(
       checks: [checkOfSilentAgent(error)],
     };
   }
+}
+
+/** The first list of a large store takes longer than a check may. */
+const LOOK_TIMEOUT_MS = 8000;
+
+/**
+ * Collects what `lifeboat doctor` says about the off-site store. Writes to it only if this host may.
+ *
+ * @throws {AgentError} The errors of `lookAtStore` and `RemoteCalls.checkAccess`.
+ */
+async function examineStore({ context, state }: Offsite, signal: AbortSignal): Promise<StoreFacts> {
+  const { findings, claim, store } = context;
+  const timeout = AbortSignal.timeout(LOOK_TIMEOUT_MS);
+  try {
+    await lookAtStore(context, AbortSignal.any([signal, timeout]));
+  } catch (error) {
+    if (!timeout.aborted) throw error;
+  }
+  const look = findings.current;
+  const mayWrite = knowsRightToWrite(context);
+  // Without it, the recovery file of this host would not lead to the hosts that joined later.
+  // A silent store would use up the time of the check here, so the agent's own loop does it then.
+  if (mayWrite && !timeout.aborted) await endorseAgents(context, signal);
+  const known = { mayWrite, look, waiting: state.waiting };
+  try {
+    return { ...(await store.checkAccess(signal, { mayWrite })), ...known };
+  } catch (error) {
+    // A link can be too slow for the time limit of a check, and fast enough for the uploads.
+    const { details, message } = asAgentError(error);
+    if (details['isSendingPart'] !== true || claim.file.uploadedAt === undefined) throw error;
+    return { ...(await store.checkAccess(signal, { mayWrite: false })), ...known, slowLink: message };
+  }
+}
+
+/** The check of the store needs most of the time. */
+const PEER_TIMEOUT_MS = 8000;
+
+type Parts = Pick<AgentParts, 'config' | 'configFile' | 'signerList' | 'call'>;
+
+/** Collects what `lifeboat doctor` says about the off-site settings. Needs no store. */
+async function examineSettings(parts: Parts, signal: AbortSignal): Promise<SettingsFacts> {
+  const { agent, mesh, snapshots } = parts.config;
+  const { offsite } = snapshots;
+  const peers = await Promise.all(mesh.peers.map(({ name }) => askPeer(parts, name, signal)));
+  const missingFiles: SettingsFacts['missingFiles'][number][] = [];
+  for (const key of ['caFile', 'credentialsFile'] as const) {
+    const path = offsite?.s3?.[key];
+    // The check of the store names any other problem of the file.
+    if (path !== undefined && !(await pathExists(path).catch(() => true))) missingFiles.push({ key, path });
+  }
+  return {
+    own: { agent: agent.name, hasStore: offsite !== undefined, hashes: offsite && offsiteHashes(offsite) },
+    peers: peers.flatMap((peer) => peer.peers),
+    timeouts: peers.flatMap(({ timeouts = [] }) => timeouts),
+    canJoin: mesh.tls?.isPinned === true,
+    missingFiles,
+    recoveryFile: await examineRecoveryFile(parts),
+  };
+}
+
+/** Leaves out a peer that does not say it. The check `mesh.peer` reports one that is down. */
+async function askPeer(
+  { call }: Parts,
+  agent: string,
+  signal: AbortSignal,
+): Promise<Pick<SettingsFacts, 'peers' | 'timeouts'>> {
+  try {
+    const { vitals } = await call(agent, 'host.summary', {}, { timeoutMs: PEER_TIMEOUT_MS, signal });
+    if (vitals === undefined) return { peers: [] };
+    return { peers: [{ agent, hasStore: vitals.hasOffsiteStore, hashes: vitals.offsiteHashes }] };
+  } catch (error) {
+    const timeout = `${agent} gave ${noAnswerText(PEER_TIMEOUT_MS)} about its off-site settings`;
+    return { peers: [], timeouts: isUnanswered(error) ? [timeout] : [] };
+  }
+}
+
+/** Only hosts that were set up with `lifeboat init` or `join` have a recovery file. */
+async function examineRecoveryFile({
+  config,
+  configFile,
+  signerList,
+}: Parts): Promise<SettingsFacts['recoveryFile']> {
+  const { mesh, agent, snapshots } = config;
+  const { offsite } = snapshots;
+  const path = recoveryPathOf(agent.name);
+  if (offsite === undefined || offsite.readOnly === true) return undefined;
+  if (dirname(configFile) !== dirname(path) || !(await pathExists(path))) return undefined;
+  const gap = findKitGap(await readInputText(path, MAX_SETTINGS_BYTES), {
+    mesh,
+    offsite,
+    signers: signerList.signers,
+    ca: await readBucketCa(offsite.s3?.caFile),
+    certificate: mesh.tls?.isPinned === true ? await readTextIfPresent(mesh.tls.certFile) : undefined,
+  });
+  return gap === undefined ? undefined : { path, gap };
 }

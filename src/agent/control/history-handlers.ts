@@ -1,17 +1,17 @@
 import { readEnd } from '../../backup/archive/compare-end.ts';
 import { chainsOf, highestRevisionOf } from '../../backup/histories/group-files.ts';
 import { findHistory, recordsOfHost } from '../../backup/histories/map-histories.ts';
-import { pushCopy } from '../../backup/offsite/push-copy.ts';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { ControlResult } from '../../formats/control.ts';
+import { pushCopy } from '../../backup/offsite/copy-upload/push-copy.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import {
   historyIdOf,
   openHistories,
   withoutEnded,
   type EndedHistory,
   type KnownHistories,
-} from '../../formats/history.ts';
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
+} from '../../formats/cluster/history.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
 import { recordOfEnd } from '../../health/history/ended-histories.ts';
 import { viewStore } from '../../recovery/sources/view-store.ts';
 import { announceHistory } from '../background/watch-histories.ts';

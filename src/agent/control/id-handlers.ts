@@ -1,9 +1,9 @@
-import { listCopyIds } from '../../backup/offsite/list-copies.ts';
+import { listCopyIds } from '../../backup/offsite/stored-copies/list-copies.ts';
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
-import type { IdKind } from '../../formats/control.ts';
-import { fenceStatusOf } from '../../health/advice/describe-fence.ts';
-import { findSetAside } from '../../recovery/restore/set-aside.ts';
+import type { IdKind } from '../../formats/methods/control.ts';
+import { fenceStatusOf } from '../../health/advice/stopped-etcd/describe-fence.ts';
+import { findSetAside } from '../../recovery/restore/old-data/set-aside.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 

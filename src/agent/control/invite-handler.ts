@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { AgentList } from '../../mesh/invitation/agent-list.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';

@@ -1,6 +1,6 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { LOST_DATA } from '../../formats/supervisor-records.ts';
-import { strayText } from '../../health/assessment/find-strays.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { LOST_DATA } from '../../formats/host/supervisor-records.ts';
+import { strayText } from '../../health/assessment/members/find-strays.ts';
 import { hasProcess } from '../../host/supervisor/supervisor.ts';
 import { REFILLED_TEXT } from '../../recovery/start-guard/own-log.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';

@@ -1,31 +1,31 @@
-import { splitUnusable } from '../../backup/catalog/unusable-snapshots.ts';
-import { recipientsOf } from '../../backup/offsite/copy-recipients.ts';
-import type { CopyFacts } from '../../backup/offsite/copy-retention.ts';
-import { acceptClaim, claimToSend } from '../../backup/offsite/exchange-claims.ts';
-import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
-import { stateWith } from '../../backup/offsite/keep-copy-new.ts';
-import { isUsable, listCopies } from '../../backup/offsite/list-copies.ts';
+import { splitUnusable } from '../../backup/catalog/storage/unusable-snapshots.ts';
+import { stateWith } from '../../backup/offsite/copy-upload/keep-copy-new.ts';
+import { pushCopy } from '../../backup/offsite/copy-upload/push-copy.ts';
+import { acceptClaim, claimToSend } from '../../backup/offsite/owner/exchange-claims.ts';
 import {
   lookAtStore,
   recordClaim,
   refuseReader,
   requireRightToWrite,
-} from '../../backup/offsite/look-at-store.ts';
-import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
-import type { OffsiteCopy } from '../../backup/offsite/offsite-copy.ts';
-import { pinCopy, unpinCopy } from '../../backup/offsite/pin-copy.ts';
+} from '../../backup/offsite/owner/look-at-store.ts';
+import type { CopyFacts } from '../../backup/offsite/retention/copy-retention.ts';
+import { pinCopy, unpinCopy } from '../../backup/offsite/retention/pin-copy.ts';
 import {
   pruneCopies,
   type Leftover,
   type PrunedCopy,
   type PrunedPieces,
-} from '../../backup/offsite/prune-copies.ts';
-import { pushCopy } from '../../backup/offsite/push-copy.ts';
-import { AgentError } from '../../base/agent-error.ts';
-import type { ControlResult } from '../../formats/control.ts';
+} from '../../backup/offsite/retention/prune-copies.ts';
+import { recipientsOf } from '../../backup/offsite/store/copy-recipients.ts';
+import type { OffsiteContext } from '../../backup/offsite/store/offsite-context.ts';
+import type { OffsiteCopy } from '../../backup/offsite/store/offsite-copy.ts';
+import { fetchCopy } from '../../backup/offsite/stored-copies/fetch-copy.ts';
+import { isUsable, listCopies } from '../../backup/offsite/stored-copies/list-copies.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
 import type { OFFSITE_METHODS } from '../../formats/offsite/offsite-methods.ts';
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { disputeOf } from '../../formats/snapshot-dispute.ts';
+import { disputeOf } from '../../formats/snapshot/snapshot-dispute.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts, Offsite } from '../parts/agent-parts.ts';
 

@@ -1,14 +1,14 @@
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { PARTIAL_SUFFIX, removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
 import { examineStateFile, requireStateFile, unusableState } from '../../base/files/state-file.ts';
 import type { Log } from '../../base/log/log.ts';
-import { formatDuration } from '../../base/units.ts';
-import { canonicalSha256 } from '../../formats/canonical-json.ts';
-import { operationPlan, type OperationPlan } from '../../formats/restore-plan.ts';
-import { PLAN_COMMAND } from '../../health/advice/commands.ts';
+import { formatDuration } from '../../base/text/units.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { canonicalSha256 } from '../../formats/fields/canonical-json.ts';
+import { operationPlan, type OperationPlan } from '../../formats/recovery/plan.ts';
+import { PLAN_COMMAND } from '../../health/advice/commands/commands.ts';
 
 /** Plans that the operator can confirm. Stored in `<stateDir>/plans/<hash>.json`. */
 export interface PlanStore {

@@ -1,5 +1,5 @@
-import type { RepeatedJob } from '../../base/repeat.ts';
-import { isUndo } from '../../formats/restore-plan.ts';
+import type { RepeatedJob } from '../../base/tasks/repeat.ts';
+import { isUndo } from '../../formats/recovery/plan.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { isPlanExpired, type PlanStore } from './plan-store.ts';
 

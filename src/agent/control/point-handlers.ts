@@ -1,8 +1,8 @@
 import type { PointContext } from '../../backup/points/point-context.ts';
-import { AgentError } from '../../base/agent-error.ts';
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { fetchPointCommand } from '../../health/advice/commands.ts';
-import { surveyHosts } from '../../recovery/restore/plan-operation.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
+import { fetchPointCommand } from '../../health/advice/commands/commands.ts';
+import { surveyHosts } from '../../recovery/restore/planner/plan-operation.ts';
 import { replayOwnLog } from '../../recovery/sources/member-end.ts';
 import { bringHere } from '../../recovery/sources/point-survey.ts';
 import { adviceForStore, reachPoint } from '../../recovery/sources/reach-point.ts';

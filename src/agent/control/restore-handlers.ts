@@ -1,13 +1,22 @@
 import type { PointContext } from '../../backup/points/point-context.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { ControlParams } from '../../formats/control.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
-import type { TakeoverOrder } from '../../formats/restore-journal.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import type { ControlParams, ControlResult } from '../../formats/methods/control.ts';
+import type { HostRelease } from '../../formats/recovery/host-release.ts';
+import type { TakeoverOrder } from '../../formats/recovery/journal.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import {
+  commandText,
+  commandTexts,
+  parseCommand,
+  type NextCommand,
+} from '../../formats/status/next-command.ts';
+import { commandsAfterRelease } from '../../health/advice/commands/commands-after-restore.ts';
 import { backupsOnly } from '../../host/supervisor/backups-only.ts';
-import { outcomesOf } from '../../recovery/restore/ask-for-outcome.ts';
-import type { LocalOperation } from '../../recovery/restore/local-operation.ts';
-import { isEnded } from '../../recovery/restore/phases.ts';
-import { planUndo } from '../../recovery/restore/plan-operation.ts';
+import { HostReleases } from '../../recovery/release/release-host.ts';
+import { isEnded } from '../../recovery/restore/operation/phases.ts';
+import { planUndo } from '../../recovery/restore/planner/plan-operation.ts';
+import { outcomesOf } from '../../recovery/restore/runner/ask-for-outcome.ts';
+import type { LocalOperation } from '../../recovery/restore/runner/local-operation.ts';
 import { planFromRequest } from '../../recovery/sources/plan-from-request.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
@@ -15,7 +24,6 @@ import { planner, sourcesOf } from '../parts/planner.ts';
 import { withActualLoss, withActualLosses } from '../status/actual-losses.ts';
 import { cleanHandler } from './clean-handler.ts';
 import type { PlanStore } from './plan-store.ts';
-import { releaseHandler } from './release-handler.ts';
 
 type RestoreMethod = Extract<keyof ControlHandlers, `restore.${string}`>;
 
@@ -154,4 +162,44 @@ async function follow(
     else show();
   });
   return await withActualLoss(parts, ended);
+}
+
+/** Handles `lifeboat restore release`. */
+function releaseHandler(parts: AgentParts): Pick<ControlHandlers, 'restore.release'> {
+  const { config } = parts;
+  const { name: agent } = config.agent;
+  const releases = new HostReleases({ ...parts, agent, directories: config.etcd });
+  return {
+    'restore.release': async ({ confirmed, ...request }, { signal }): Promise<Result> => {
+      if (confirmed === undefined) {
+        const planned = await releases.plan(request, signal);
+        return { ...planned, next: otherCommands(parts, planned.release) };
+      }
+      const released = await releases.run({ ...request, confirmed });
+      return { ...released, next: commandTexts(nextCommands(released.release)) };
+    },
+  };
+}
+
+function nextCommands({ operation, kind, data, left }: HostRelease): NextCommand[] {
+  const missing = data.holds === 'none' ? data.path : undefined;
+  return commandsAfterRelease(operation, { isDone: true, missing, left: kind === 'hold' ? [] : left });
+}
+
+type Result = ControlResult<'restore.release'>;
+
+function viewOf({ operations }: AgentParts, { operation }: HostRelease) {
+  return operations.views().find((view) => view.operation === operation);
+}
+
+/** Returns the commands that can end the operation on all hosts. */
+function otherCommands(parts: AgentParts, release: HostRelease): string[] {
+  if (release.kind === 'rejoin')
+    return [commandText({ name: 'member rejoin', note: 'continues the rejoin' })];
+  const next = viewOf(parts, release)?.next ?? [];
+  return next.filter((command) => !isPlainRelease(parseCommand(command)));
+}
+
+function isPlainRelease(command: NextCommand | undefined): boolean {
+  return command?.name === 'restore release' && command.movesBack === undefined;
 }

@@ -1,5 +1,5 @@
-import type { KeepDecision } from '../../backup/catalog/keep-rules.ts';
-import type { ControlResult } from '../../formats/control.ts';
+import type { KeepDecision } from '../../backup/catalog/retention/keep-rules.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
 import type { ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 

@@ -1,12 +1,12 @@
-import { splitUnusable } from '../../backup/catalog/unusable-snapshots.ts';
+import { splitUnusable } from '../../backup/catalog/storage/unusable-snapshots.ts';
 import { findNewerElsewhere } from '../../backup/peers/choose-copy.ts';
 import { askForSnapshots } from '../../backup/peers/fetch-copies.ts';
 import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { ControlResult } from '../../formats/control.ts';
-import { disputeOf } from '../../formats/snapshot-dispute.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { SaveResult, TestRestoreResult } from '../../formats/snapshot-results.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
+import { disputeOf } from '../../formats/snapshot/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import type { SaveResult, TestRestoreResult } from '../../formats/snapshot/snapshot-results.ts';
 import type { TestRestoreReport } from '../../recovery/test-restore/run-test-restore.ts';
 import type { ControlContext, ControlHandlers } from '../http/control-handlers.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';

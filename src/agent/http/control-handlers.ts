@@ -1,5 +1,5 @@
-import type { ControlMethod, ControlParams, ControlResult, Progress } from '../../formats/control.ts';
-import type { GivenFile } from '../../formats/sent-file.ts';
+import type { ControlMethod, ControlParams, ControlResult, Progress } from '../../formats/methods/control.ts';
+import type { GivenFile } from '../../formats/snapshot/sent-file.ts';
 
 export interface ControlContext {
   /**

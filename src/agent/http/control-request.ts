@@ -1,16 +1,21 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { finished } from 'node:stream/promises';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
 import { ByteReader } from '../../base/files/byte-reader.ts';
-import { limitGarbage } from '../../base/limit-garbage.ts';
 import type { Log } from '../../base/log/log.ts';
-import { CONTROL_METHODS, parseBody, type ControlLine, type ControlMethod } from '../../formats/control.ts';
-import { withTodaysFields } from '../../formats/former-fields.ts';
-import { FORMER_METHODS, FORMER_PARAMS } from '../../formats/former-names.ts';
-import { METHODS_WITH_PARTS, PARTS_HEADER, partsOf } from '../../formats/result-parts.ts';
-import { FILE_ROUTE, METHODS_WITH_FILE, fileRequest } from '../../formats/sent-file.ts';
+import { limitGarbage } from '../../base/tasks/limit-garbage.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { withTodaysFields } from '../../formats/earlier-releases/former-fields.ts';
+import { FORMER_METHODS, FORMER_PARAMS } from '../../formats/earlier-releases/former-names.ts';
+import { METHODS_WITH_PARTS, PARTS_HEADER, partsOf } from '../../formats/earlier-releases/result-parts.ts';
+import {
+  CONTROL_METHODS,
+  parseBody,
+  type ControlLine,
+  type ControlMethod,
+} from '../../formats/methods/control.ts';
+import { FILE_ROUTE, METHODS_WITH_FILE, fileRequest } from '../../formats/snapshot/sent-file.ts';
 import type { ControlContext, ControlHandlers } from './control-handlers.ts';
 import { openResponseLines } from './response-lines.ts';
 

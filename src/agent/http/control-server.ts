@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { AgentError } from '../../base/agent-error.ts';
-import { systemClock, type Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import { unlessLate } from '../../base/within-time.ts';
+import { systemClock, type Clock } from '../../base/time/clock.ts';
+import { unlessLate } from '../../base/time/within-time.ts';
 import type { ControlHandlers } from './control-handlers.ts';
 import { handleControlRequest } from './control-request.ts';
 import { listenOnSocketFile } from './control-socket-file.ts';
@@ -35,7 +35,7 @@ const MAX_HEADER_BYTES = 8 * 1024;
 const CLOSE_GRACE_MS = 500;
 
 /**
- * Opens the Unix socket for the `lifeboat` command: `POST /v1/<method>`, see formats/control.ts.
+ * Opens the Unix socket for the `lifeboat` command: `POST /v1/<method>`, see formats/methods/control.ts.
  * Access is controlled only by the permissions of the socket file. Every user with access can call
  * all methods.
  *

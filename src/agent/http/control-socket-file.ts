@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { chmod, chown, lstat, mkdir, rm, readFile } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
-import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 
 interface SocketFileOptions {

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
-import { asAgentError } from '../../base/agent-error.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import type { ReadinessCheck } from '../../formats/control.ts';
+import type { ReadinessCheck } from '../../formats/methods/control.ts';
 import type { Subscribe } from './event-stream.ts';
 
 /** The data for the monitoring listener. Each method must limit its own duration. */

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
 import { streamEvents } from './event-stream.ts';
 import {

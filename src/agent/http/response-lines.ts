@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
-import type { Clock } from '../../base/clock.ts';
-import type { ControlLine, Progress } from '../../formats/control.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { ControlLine, Progress } from '../../formats/methods/control.ts';
 
 const PLAIN_INTERVAL_MS = 100;
 

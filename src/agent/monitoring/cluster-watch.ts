@@ -1,12 +1,12 @@
-import { messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import { sleepUnlessAborted } from '../../base/time-limit.ts';
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import type { Failure } from '../../formats/identifiers.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { sleepUnlessAborted } from '../../base/time/time-limit.ts';
+import type { Failure } from '../../formats/fields/identifiers.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
 import { describeProtection, withOperation } from '../../health/advice/summarize-cluster.ts';
-import { isOver } from '../../health/assessment/current-operation.ts';
+import { isOver } from '../../health/assessment/overview/current-operation.ts';
 import type { Subscribe } from '../http/event-stream.ts';
 import type { Fingerprints } from '../status/cluster-status.ts';
 

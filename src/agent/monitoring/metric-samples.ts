@@ -1,8 +1,8 @@
-import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
-import type { AgentStatus } from '../../formats/control.ts';
-import { PROBLEM_IDS } from '../../formats/problem.ts';
-import { operationPhase } from '../../formats/restore-journal.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { refusesSnapshots } from '../../etcd/client/grpc-calls/snapshot-stream.ts';
+import type { AgentStatus } from '../../formats/methods/control.ts';
+import { operationPhase } from '../../formats/recovery/journal.ts';
+import { PROBLEM_IDS } from '../../formats/status/problem.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import type { MonitorFacts } from '../parts/monitor-facts.ts';
 import { sample, type Sample } from './metrics.ts';
 

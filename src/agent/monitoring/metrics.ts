@@ -1,5 +1,5 @@
 import { Counter, Gauge, Registry } from 'prom-client';
-import { FORMER_METRICS } from '../../formats/former-names.ts';
+import { FORMER_METRICS } from '../../formats/earlier-releases/former-names.ts';
 import { METRICS, type MetricDefinition, type MetricName } from './metric-definitions.ts';
 
 type LabelOf<Name extends MetricName> = (typeof METRICS)[Name] extends { labels: readonly (infer Label)[] }

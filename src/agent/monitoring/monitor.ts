@@ -1,7 +1,7 @@
-import { fileSystemSpace } from '../../base/free-space.ts';
-import { memoize } from '../../base/memoize.ts';
-import { withinTime } from '../../base/within-time.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
+import { fileSystemSpace } from '../../base/disks/free-space.ts';
+import { memoize } from '../../base/time/memoize.ts';
+import { withinTime } from '../../base/time/within-time.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import { earlySteps, findEarlyProblems } from '../../health/doctor/early-checks.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { readCertificateExpiries } from '../parts/certificate-expiry.ts';

@@ -1,10 +1,12 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { memoize } from '../../base/memoize.ts';
-import { repeat } from '../../base/repeat.ts';
-import { withTimeLimit } from '../../base/time-limit.ts';
-import { withinTime } from '../../base/within-time.ts';
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import type { ReadinessCheck } from '../../formats/control.ts';
+import { readdir } from 'node:fs/promises';
+import { performance } from 'node:perf_hooks';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import { repeat } from '../../base/tasks/repeat.ts';
+import { memoize } from '../../base/time/memoize.ts';
+import { withTimeLimit } from '../../base/time/time-limit.ts';
+import { withinTime } from '../../base/time/within-time.ts';
+import type { ReadinessCheck } from '../../formats/methods/control.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
 import type { MonitoringView } from '../http/monitoring-request.ts';
 import { openMonitoringServer, type MonitoringServer } from '../http/monitoring-server.ts';
 import { readPageFiles } from '../http/page-files.ts';
@@ -14,8 +16,7 @@ import { readClusterStatus, readFingerprints, readOperation } from '../status/cl
 import { agentStatus } from '../status/status.ts';
 import { ClusterWatch } from './cluster-watch.ts';
 import { metricSamples } from './metric-samples.ts';
-import { METRICS_CONTENT_TYPE, renderMetrics } from './metrics.ts';
-import { processSamples } from './process-samples.ts';
+import { METRICS_CONTENT_TYPE, renderMetrics, sample, type Sample } from './metrics.ts';
 
 /** Less than the default scrape timeout of Prometheus, 10 seconds. */
 const STATUS_TIMEOUT_MS = 8000;
@@ -131,4 +132,17 @@ async function stateCheck(verify: () => Promise<void>): Promise<ReadinessCheck> 
   } catch (error) {
     return { check: 'state', passed: false, message: messageOf(error) };
   }
+}
+
+/** Returns the metrics of the agent process. */
+async function processSamples(): Promise<Sample[]> {
+  const { user, system } = process.cpuUsage();
+  const openFiles = await readdir('/proc/self/fd').catch(() => undefined);
+  return [
+    sample('process_cpu_seconds_total', (user + system) / 1e6),
+    sample('process_resident_memory_bytes', process.memoryUsage.rss()),
+    sample('process_start_time_seconds', performance.timeOrigin / 1000),
+    ...(openFiles === undefined ? [] : [sample('process_open_fds', openFiles.length)]),
+    sample('etcd_lifeboat_event_loop_busy_seconds_total', performance.eventLoopUtilization().active / 1000),
+  ];
 }

@@ -1,11 +1,15 @@
-import { repeat, type LoopTools } from '../../base/repeat.ts';
-import { withinTime } from '../../base/within-time.ts';
-import { withoutEnded, type HistoryClaim } from '../../formats/history.ts';
-import type { HostVitals } from '../../formats/host-vitals.ts';
-import type { AtRisk, LogStatus } from '../../formats/log-status.ts';
-import { describeLog, type LogFacts } from '../../health/assessment/describe-log.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
-import { checkedRisk, writesAtRisk, type RiskFacts } from '../../health/assessment/writes-at-risk.ts';
+import { repeat, type LoopTools } from '../../base/tasks/repeat.ts';
+import { withinTime } from '../../base/time/within-time.ts';
+import { withoutEnded, type HistoryClaim } from '../../formats/cluster/history.ts';
+import type { AtRisk, LogStatus } from '../../formats/log/log-status.ts';
+import type { HostVitals } from '../../formats/status/host-vitals.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
+import { describeLog, type LogFacts } from '../../health/assessment/protection/describe-log.ts';
+import {
+  checkedRisk,
+  writesAtRisk,
+  type RiskFacts,
+} from '../../health/assessment/protection/writes-at-risk.ts';
 import { readMember, type MemberReading, type OwnMember } from '../../health/survey/read-member.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { voterOf, type LearnerParts } from '../parts/learner.ts';

@@ -1,10 +1,10 @@
-import { freshnessOf } from '../../backup/catalog/dates.ts';
-import { messageOf } from '../../base/agent-error.ts';
-import { formatDuration } from '../../base/units.ts';
-import { isUnanswered } from '../../base/within-time.ts';
-import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
-import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
-import { fenceText } from '../../health/advice/describe-fence.ts';
+import { freshnessOf } from '../../backup/catalog/ranking/dates.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { formatDuration } from '../../base/text/units.ts';
+import { isUnanswered } from '../../base/time/within-time.ts';
+import { refusesSnapshots } from '../../etcd/client/grpc-calls/snapshot-stream.ts';
+import type { AgentStatus, ReadinessCheck } from '../../formats/methods/control.ts';
+import { fenceText } from '../../health/advice/stopped-etcd/describe-fence.ts';
 import type { CertificateExpiry } from '../parts/certificate-expiry.ts';
 
 /** The input of the checks. The functions run concurrently and throw if their check fails. */

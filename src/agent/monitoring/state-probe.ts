@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import type { Clock } from '../../base/clock.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
-import { memoize } from '../../base/memoize.ts';
-import { withinTime } from '../../base/within-time.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { memoize } from '../../base/time/memoize.ts';
+import { withinTime } from '../../base/time/within-time.ts';
 
 const CACHE_MS = 5000;
 const TIMEOUT_MS = 5000;

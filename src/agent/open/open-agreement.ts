@@ -1,5 +1,5 @@
 import type { MemberAgreement } from '../../backup/take/member-agreement.ts';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import type { PeerMethods } from '../parts/peer-methods.ts';

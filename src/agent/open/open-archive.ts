@@ -2,14 +2,14 @@ import { Archive } from '../../backup/archive/archive.ts';
 import { localBasesOf } from '../../backup/archive/piece-retention.ts';
 import { StoredPieces } from '../../backup/archive/stored-pieces.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
-import { crashPoints } from '../../base/crash-point.ts';
+import { crashPoints } from '../../base/tasks/crash-point.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
-import { disputeOfMember } from '../../formats/member-dispute.ts';
+import { disputeOfMember } from '../../formats/snapshot/member-dispute.ts';
+import { HistoryWatch } from '../../health/forks/history-watch.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { readCheckpoint, recoveryBytesOf } from '../../host/temporary-etcd/replay-entries.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
-import { HistoryWatch } from '../../health/forks/history-watch.ts';
 
 type Parts = Pick<AgentParts, 'catalog' | 'etcd' | 'stray' | 'history' | 'clock'> & {
   readonly reservedBytes: () => Promise<number>;

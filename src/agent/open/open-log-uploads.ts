@@ -1,9 +1,9 @@
-import { keepStoredBase, type BaseContext } from '../../backup/offsite/keep-log-base.ts';
-import type { LogUploads } from '../../backup/offsite/log-upload-state.ts';
-import { LogUploader } from '../../backup/offsite/log-uploader.ts';
-import { placeAmong } from '../../backup/offsite/upload-time.ts';
-import { crashPoints } from '../../base/crash-point.ts';
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
+import { placeAmong } from '../../backup/offsite/copy-upload/upload-time.ts';
+import { keepStoredBase, type BaseContext } from '../../backup/offsite/log-upload/keep-log-base.ts';
+import type { LogUploads } from '../../backup/offsite/log-upload/log-upload-state.ts';
+import { LogUploader } from '../../backup/offsite/log-upload/log-uploader.ts';
+import { crashPoints } from '../../base/tasks/crash-point.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';

@@ -1,24 +1,36 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { EtcdMember } from '../../etcd/client/cluster.ts';
-import { readConnectedIds } from '../../etcd/client/peer-links.ts';
-import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import type { Log } from '../../base/log/log.ts';
+import type { EtcdMember } from '../../etcd/client/grpc-calls/cluster.ts';
+import { readConnectedIds } from '../../etcd/client/http-pages/peer-links.ts';
+import { hasEtcdData, localIdentity } from '../../etcd/data-directory/local-identity.ts';
 import { directoriesOf, memberPathsOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import type { KnownMember } from '../../formats/generation.ts';
-import type { MemberFacts } from '../../formats/membership.ts';
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
+import type { KnownMember } from '../../formats/cluster/generation.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
+import type { HostFacts } from '../../formats/recovery/host-facts.ts';
+import type { MemberFacts } from '../../formats/recovery/membership.ts';
+import { hasWrites, isBlank } from '../../health/assessment/members/member-logs.ts';
 import { HistoryExchange } from '../../health/history/exchange.ts';
+import { historyStatus } from '../../health/history/history-status.ts';
+import { membersOfAgents, type MemberOfAgent } from '../../health/history/members-of-agents.ts';
+import { readMemberData } from '../../health/member-data/read-member-data.ts';
 import { collectFacts } from '../../health/survey/collect-facts.ts';
-import { checksReconfiguration } from '../../host/discovery/etcd-settings.ts';
-import { findRunningEtcd } from '../../host/discovery/next-settings.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
+import { checksReconfiguration } from '../../host/discovery/launch/etcd-settings.ts';
+import { findRunningEtcd } from '../../host/discovery/mismatches/next-settings.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { backupsOnly } from '../../host/supervisor/backups-only.ts';
+import type { CallAgent } from '../../mesh/call-agent.ts';
+import type { AgentList } from '../../mesh/invitation/agent-list.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import { FenceController } from '../../recovery/fence/fence-controller.ts';
 import { quorumOfRunningEtcd } from '../../recovery/fence/running-quorum.ts';
+import type { JoinCircumstances } from '../../recovery/rejoin/decide-join.ts';
 import { JoinRunner } from '../../recovery/rejoin/join-runner.ts';
+import type { FormerAgents } from '../../recovery/rejoin/join-steps.ts';
+import { observeEtcd } from '../../recovery/rejoin/observe-etcd.ts';
 import { planJoin } from '../../recovery/rejoin/plan-join.ts';
 import { factsOfMember, memberMethods } from '../../recovery/rejoin/serve-members.ts';
-import type { Operations } from '../../recovery/restore/operations.ts';
+import type { Operations } from '../../recovery/restore/runner/operations.ts';
 import { answerKnownMember } from '../../recovery/start-guard/known-member.ts';
 import { LostDataFence } from '../../recovery/start-guard/lost-data-fence.ts';
 import { ReturnedData } from '../../recovery/start-guard/returned-data.ts';
@@ -28,11 +40,10 @@ import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import type { PeerMethods } from '../parts/peer-methods.ts';
 import { planner } from '../parts/planner.ts';
+import { requireConfiguredEtcd, requireCredentials } from '../parts/require-configured-etcd.ts';
 import { etcdOptions, settingsCheck } from '../parts/settings.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
-import { formerAgents } from './forget-replaced.ts';
-import { membersOfPeers, readJoinFacts } from './join-facts.ts';
-import { openAgentExchange } from './open-agent-list.ts';
+import { exchangeAgents, openAgentExchange } from './open-agent-list.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import { openSignerExchange } from './open-signers.ts';
 
@@ -257,4 +268,81 @@ function wakeOnChanges(
   });
   for (const stop of [mesh.onLinkChange(wake), history.onGenerationsChanged(wake), unbound])
     opened.onClose('listener', stop);
+}
+
+interface Forgetting {
+  /** `undefined` if the configuration names the peers. Only the operator can remove one then. */
+  readonly list: AgentList | undefined;
+  readonly peers: readonly string[];
+  readonly call: CallAgent;
+  readonly log: Log;
+}
+
+/** Forgets the agents of replaced hosts like `lifeboat member forget`, and tells the peers at once. */
+function formerAgents({ list, peers, call, log }: Forgetting): FormerAgents {
+  const isPeer = (name: string): boolean => list?.find(name)?.url !== undefined;
+  return {
+    isPeer,
+    forget: async (names, requestedBy, signal) => {
+      if (list === undefined) return;
+      for (const name of names.filter(isPeer)) await list.forget(name, requestedBy);
+      const tell = async (peer: string): Promise<void> => {
+        await exchangeAgents({ list, call }, peer, signal).catch((error: unknown) => {
+          // The regular exchange repeats it.
+          log.warn({ peer, error: messageOf(error) }, 'cannot tell a peer of a replaced agent; retrying');
+        });
+      };
+      await Promise.all(peers.filter(isPeer).map(tell));
+    },
+  };
+}
+
+/** The limit of the message. */
+const MOST_MEMBERS = 64;
+
+/** Reads the facts about this host that decide how it joins. */
+async function readJoinFacts(
+  config: Config,
+  { supervisor, etcd, history, clock, verifier, stray, ownLog }: LocalParts,
+  signal: AbortSignal,
+): Promise<Omit<JoinCircumstances, 'peers'>> {
+  await requireConfiguredEtcd(config, { supervisor, etcd, history }, signal);
+  await requireCredentials(config, { supervisor, clock }, signal);
+  const source = { files: memberPathsOf(config.etcd), own: config.etcd, verifier };
+  const watched = { supervisor, etcd, directories: directoriesOf(config.etcd), clock };
+  const wasBlank = unusedOf((await readMemberData(source, signal)).data) === 'blank';
+  const isStray = await stray.isStray(signal);
+  const localEtcd = await observeEtcd({ ...watched, isBlank: wasBlank || isStray }, signal);
+  // etcd can have written while it was watched.
+  const { data, isWiped } = await readMemberData(source, signal);
+  const identity = await localIdentity(config.etcd, signal);
+  const { generations } = history.record;
+  return {
+    memberName: config.etcd.memberName,
+    peerUrls: config.etcd.peerUrls,
+    identity,
+    localEtcd,
+    formerMembers: membersOfAgents({ generations }).filter(({ agent }) => agent === config.agent.name),
+    hasData: isWiped !== true && (await hasEtcdData(config.etcd)),
+    committedRevision: localEtcd.runs === 'yes' ? undefined : data?.committedRevision,
+    status: identity === undefined ? undefined : historyStatus(identity, generations),
+    // Like a blank log, a refilled one is no reason to start the member again.
+    unused: (await ownLog?.isRefilled(signal)) === true ? 'blank' : unusedOf(data),
+    isFoundedAlone: data?.isFoundedAlone === true,
+    isStray,
+  };
+}
+
+function unusedOf(data: HostFacts['data']): JoinCircumstances['unused'] {
+  if (data === undefined || hasWrites(data)) return undefined;
+  return isBlank(data) ? 'blank' : 'empty';
+}
+
+/** Returns the last known members on the hosts of the present peers. */
+function membersOfPeers({ mesh }: Config, { record }: LocalParts['history']): MemberOfAgent[] {
+  const peerMembers = Object.entries(record.peers ?? {}).map(([agent, member]) => ({ agent, ...member }));
+  return membersOfAgents({ peerMembers, generations: record.generations })
+    .filter(({ clusterId }) => clusterId === record.clusterId)
+    .filter(({ agent }) => mesh.peers.some(({ name }) => name === agent))
+    .slice(0, MOST_MEMBERS);
 }

@@ -1,31 +1,36 @@
 import type { Catalog } from '../../backup/catalog/catalog.ts';
-import { crashPoints } from '../../base/crash-point.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { crashPoints } from '../../base/tasks/crash-point.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
 import { directoriesOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
+import { hostFacts, type HostFacts } from '../../formats/recovery/host-facts.ts';
 import { findLogEnd } from '../../health/member-data/find-log-end.ts';
-import { findDifferences } from '../../host/discovery/find-differences.ts';
-import { readSwitch } from '../../host/discovery/read-switch.ts';
+import { readPortableOffsite } from '../../host/config/offsite/portable-offsite.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
+import { findDifferences } from '../../host/discovery/mismatches/find-differences.ts';
+import { findEtcdToStart } from '../../host/discovery/mismatches/next-settings.ts';
+import { readSwitch } from '../../host/discovery/mismatches/read-switch.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import type { LocatedFile } from '../../mesh/mesh-options.ts';
+import type { Supervisor } from '../../host/supervisor/supervisor.ts';
+import type { AgentList } from '../../mesh/invitation/agent-list.ts';
+import type { AdmitHost, LocatedFile } from '../../mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../../mesh/mesh.ts';
-import { askForOutcomes } from '../../recovery/restore/ask-for-outcome.ts';
-import { inspectNextStart } from '../../recovery/restore/inspect-next-start.ts';
-import type { OperationsOptions } from '../../recovery/restore/operations-options.ts';
-import { Operations } from '../../recovery/restore/operations.ts';
-import { encryptionMethods } from '../../recovery/restore/serve-encryption-keys.ts';
-import { restoreMethods } from '../../recovery/restore/serve-peers.ts';
-import { sweepStaging } from '../../recovery/restore/set-aside.ts';
+import { inspectNextStart } from '../../recovery/restore/inspect/inspect-next-start.ts';
+import { encryptionMethods } from '../../recovery/restore/inspect/serve-encryption-keys.ts';
+import { sweepStaging } from '../../recovery/restore/old-data/set-aside.ts';
+import { askForOutcomes } from '../../recovery/restore/runner/ask-for-outcome.ts';
+import type { OperationsOptions } from '../../recovery/restore/runner/operations-options.ts';
+import { Operations } from '../../recovery/restore/runner/operations.ts';
+import { restoreMethods } from '../../recovery/restore/runner/serve-peers.ts';
 import type { AgentOptions } from '../parts/agent-options.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { PeerCallAudit } from '../parts/peer-call-audit.ts';
 import { PeerMethods } from '../parts/peer-methods.ts';
 import { etcdOptions, hostIdentity, meshOptions, restoreSettings, settingsCheck } from '../parts/settings.ts';
 import type { ShutdownStack } from '../parts/shutdown-stack.ts';
-import { admitWithSettings } from './admit-host.ts';
 import type { LocalParts } from './open-local-parts.ts';
 import { testRestoreFactory } from './open-test-restores.ts';
-import { readSetupFacts } from './setup-facts.ts';
 
 interface Restores {
   readonly operations: Operations;
@@ -145,4 +150,45 @@ async function locateSnapshot(
   if (manifest.grade === 'failed') return 'damaged';
   await record();
   return { path: catalog.pathOf(manifest.id), sizeBytes: manifest.sizeBytes, sha256: manifest.sha256 };
+}
+
+/** Admits a host, and gives it the off-site settings. A host must be able to join also without them. */
+function admitWithSettings(list: AgentList, { configFile, log }: AgentOptions): AdmitHost {
+  return async (host) => {
+    const agents = await list.admit(host);
+    try {
+      const offsite = await readPortableOffsite(configFile);
+      return offsite === undefined ? { agents } : { agents, offsite };
+    } catch (error) {
+      log.warn(
+        { peer: host.name, error: messageOf(error) },
+        'cannot give the off-site settings to a new host',
+      );
+      return { agents };
+    }
+  };
+}
+
+/** Reads which members etcd's configuration names, also while etcd is stopped, and how agents are added. */
+async function readSetupFacts(
+  config: Config,
+  supervisor: Supervisor,
+  signal: AbortSignal,
+): Promise<Pick<HostFacts, 'configuredMembers' | 'usesTokens'>> {
+  // The check of the supervisor reports one that does not respond.
+  const next = await findEtcdToStart(settingsCheck(config, supervisor), signal).catch(() => undefined);
+  signal.throwIfAborted();
+  const entries = next?.settings.initialCluster;
+  const members =
+    entries &&
+    [...new Set(entries.map(({ name }) => name))].map((name) => ({
+      name,
+      peerUrls: entries.filter((entry) => entry.name === name).map(({ url }) => url),
+    }));
+  // A typing error in this setting must not make all facts of this host invalid.
+  const { data: configuredMembers } = hostFacts.shape.configuredMembers.safeParse(members);
+  return {
+    ...(configuredMembers === undefined ? {} : { configuredMembers }),
+    ...(config.mesh.tls?.isPinned === true ? { usesTokens: true } : {}),
+  };
 }

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { LineageStore } from '../../health/history/lineage-store.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { EmptyStartGuard } from '../../recovery/start-guard/empty-start-guard.ts';
 import { OwnLog } from '../../recovery/start-guard/own-log.ts';

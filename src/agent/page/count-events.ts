@@ -1,5 +1,5 @@
-import { formatCount, formatCounted } from '../../base/units.ts';
-import type { TimelinePeriod } from '../../formats/timeline.ts';
+import { formatCount, formatCounted } from '../../base/text/units.ts';
+import type { TimelinePeriod } from '../../formats/status/timeline.ts';
 
 /** For example `168 snapshots, 1 failed, 1 restore`. */
 export function countEvents(periods: readonly Omit<TimelinePeriod, 'from' | 'hours'>[]): string {

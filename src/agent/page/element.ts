@@ -1,4 +1,4 @@
-import { withoutRawText } from '../../base/messages/raw-text.ts';
+import { withoutRawText } from '../../base/text/raw-text.ts';
 
 type Child = Node | string | undefined;
 

@@ -1,5 +1,5 @@
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import { describeHosts } from '../../health/assessment/describe-cluster.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
+import { describeHosts } from '../../health/assessment/overview/describe-cluster.ts';
 import { element, icon } from './element.ts';
 import type { Level } from './level.ts';
 import { splitCommand } from './next-steps.ts';

@@ -1,6 +1,6 @@
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import type { StatusProblem } from '../../formats/problem.ts';
-import { isOver } from '../../health/assessment/current-operation.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
+import type { StatusProblem } from '../../formats/status/problem.ts';
+import { isOver } from '../../health/assessment/overview/current-operation.ts';
 
 /** What an operator must see first. Each level has a colour, an icon and a word. */
 export type Level = 'ok' | 'warning' | 'down' | 'unknown' | 'busy';

@@ -1,5 +1,5 @@
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import { parseCommand } from '../../formats/next-command.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
+import { parseCommand } from '../../formats/status/next-command.ts';
 import type { CopiedCommand } from './copy-command.ts';
 import { element, withCode } from './element.ts';
 import { nextSteps, type NextStep } from './next-steps.ts';

@@ -1,7 +1,7 @@
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import { parseCommand, splitNote } from '../../formats/next-command.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
-import { isOver } from '../../health/assessment/current-operation.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
+import { parseCommand, splitNote } from '../../formats/status/next-command.ts';
+import { isOver } from '../../health/assessment/overview/current-operation.ts';
 
 /** One thing that the operator can do now. */
 export interface NextStep {

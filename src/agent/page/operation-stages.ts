@@ -1,5 +1,5 @@
-import type { OperationView } from '../../formats/operation-view.ts';
-import type { ParticipantPhase } from '../../formats/restore-journal.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import type { ParticipantPhase } from '../../formats/recovery/journal.ts';
 
 type HostView = OperationView['hosts'][number];
 

@@ -1,6 +1,6 @@
-import { formatDuration } from '../../base/units.ts';
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import { isOver } from '../../health/assessment/current-operation.ts';
+import { formatDuration } from '../../base/text/units.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
+import { isOver } from '../../health/assessment/overview/current-operation.ts';
 import { copyOnClick, type CopiedCommand } from './copy-command.ts';
 import { element, icon } from './element.ts';
 import { hostsSection } from './hosts-section.ts';

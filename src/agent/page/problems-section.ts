@@ -1,4 +1,4 @@
-import type { StatusProblem, RepairStep } from '../../formats/problem.ts';
+import type { StatusProblem, RepairStep } from '../../formats/status/problem.ts';
 import type { CopiedCommand } from './copy-command.ts';
 import { element, icon, withCode } from './element.ts';
 import { commandBlock } from './next-section.ts';

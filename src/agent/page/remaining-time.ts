@@ -1,5 +1,5 @@
-import { TransferRate } from '../../base/transfer-rate.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
+import { TransferRate } from '../../base/time/transfer-rate.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
 
 type HostView = OperationView['hosts'][number];
 

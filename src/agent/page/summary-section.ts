@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
 import { element, icon } from './element.ts';
 import { LEVEL_WORDS, type Level } from './level.ts';
 

@@ -1,9 +1,15 @@
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import type { TimelinePeriod } from '../../formats/timeline.ts';
-import { fillTimeline } from '../../health/assessment/timeline.ts';
+import type { CoveredList } from '../../formats/log/log-status.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
+import type { TimelinePeriod } from '../../formats/status/timeline.ts';
+import { fillTimeline } from '../../health/assessment/overview/timeline.ts';
+import {
+  coveredText,
+  timeGapsOf,
+  timeRangesOf,
+  rangeText,
+} from '../../health/assessment/protection/covered-text.ts';
 import { countEvents } from './count-events.ts';
-import { coveredStrip } from './covered-strip.ts';
-import { element } from './element.ts';
+import { element, svgElement } from './element.ts';
 
 const STRIPS = [
   { title: 'Last 48 hours', oldest: '48 h ago', newest: 'now', hours: 1, count: 48 },
@@ -43,4 +49,39 @@ function signOf({ restores, failed, snapshots }: TimelinePeriod): { kind: string
   if (restores > 0) return { kind: 'restore', sign: 'R' };
   if (failed > 0) return { kind: 'failed', sign: '×' };
   return { kind: snapshots > 0 ? 'snapshot' : 'empty' };
+}
+
+/** In percent. A gap of seconds must be visible in a day. */
+const MIN_WIDTH = 0.4;
+const LISTED_GAPS = 3;
+
+/** The times to which a restore can go back, from the oldest one until now. */
+function coveredStrip(covered: CoveredList, nowMs: number): Element {
+  const ranges = timeRangesOf(covered);
+  const gaps = timeGapsOf(ranges);
+  const startMs = ranges[0]?.fromMs ?? nowMs;
+  const percent = (ms: number): number => (100 * ms) / Math.max(1, nowMs - startMs);
+  // Attributes, because the page's policy forbids inline styles.
+  const bars = (kind: string, all: typeof ranges): Element[] =>
+    all.map(({ fromMs, toMs }) =>
+      svgElement('rect', {
+        class: kind,
+        height: '100%',
+        x: `${percent(fromMs - startMs).toFixed(2)}%`,
+        width: `${Math.max(MIN_WIDTH, percent(toMs - fromMs)).toFixed(2)}%`,
+      }),
+    );
+  const text = coveredText(covered);
+  return element(
+    'figure',
+    { class: 'strip' },
+    element('figcaption', {}, element('h2', {}, 'You can go back'), element('span', {}, text)),
+    svgElement(
+      'svg',
+      { class: 'covered', role: 'img', 'aria-label': text },
+      ...bars('time', ranges),
+      ...bars('gap', gaps),
+    ),
+    ...gaps.slice(-LISTED_GAPS).map((gap) => element('div', { class: 'ends' }, `Gap ${rangeText(gap)}`)),
+  );
 }

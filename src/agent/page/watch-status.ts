@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
 
 interface Watcher {
   readonly onStatus: (status: ClusterStatus) => void;

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
-import { messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { readOrSetAside } from '../../base/files/state-file.ts';
 import type { Log } from '../../base/log/log.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { activityRecord, type ActivityPeriod } from '../../formats/timeline.ts';
-import { addSnapshot } from '../../health/assessment/timeline.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { activityRecord, type ActivityPeriod } from '../../formats/status/timeline.ts';
+import { addSnapshot } from '../../health/assessment/overview/timeline.ts';
 
 interface ActivityLogOptions {
   readonly stateDir: string;

@@ -1,7 +1,7 @@
 import type { Log } from '../../base/log/log.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import type { Environment } from '../../host/config/environment.ts';
+import type { Environment } from '../../host/config/load/environment.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import type { ConfigInForce } from '../reload/config-in-force.ts';
 
 export interface AgentOptions {

@@ -1,9 +1,9 @@
 import { dirname } from 'node:path';
-import { messageOf } from '../../base/agent-error.ts';
-import { lookAt } from '../../base/directory-access.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { readPemFile } from '../../base/files/input-file.ts';
-import { isYetToBeMade, readTlsFile } from '../../etcd/client/tls-files.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import { isYetToBeMade, readTlsFile } from '../../etcd/client/connection/tls-files.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { caExpiryMs, certificatesIn, chainExpiryMs } from '../../mesh/certificate-chain.ts';
 
 /** The expiry time of a configured certificate file, or why it cannot be read. */

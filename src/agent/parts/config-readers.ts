@@ -1,8 +1,8 @@
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import type { DoctorContext } from '../../health/doctor/context.ts';
-import { parseEtcdConfigFile } from '../../host/config/etcd-config-file.ts';
-import { loadConfig } from '../../host/config/load-config.ts';
+import { loadConfig } from '../../host/config/load/load-config.ts';
+import { parseEtcdConfigFile } from '../../host/config/of-etcd/etcd-config-file.ts';
 
 /** The functions that parse configuration files, for the doctor, which must not import the loader. */
 export function configReaders(configFile: string): Pick<DoctorContext, 'configProblem' | 'parseYaml'> {

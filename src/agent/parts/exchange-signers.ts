@@ -1,5 +1,5 @@
-import type { Signers } from '../../formats/signers.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import type { Signers } from '../../formats/agents/signers.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import type { Signer } from '../../host/identity/signers.ts';
 import type { MeshPeer } from '../../mesh/mesh-options.ts';
 import type { AgentParts } from './agent-parts.ts';

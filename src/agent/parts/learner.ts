@@ -1,7 +1,7 @@
-import { isLearnerRefusal } from '../../etcd/client/grpc-failure.ts';
-import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
+import { isLearnerRefusal } from '../../etcd/client/connection/grpc-failure.ts';
+import { refusesSnapshots } from '../../etcd/client/grpc-calls/snapshot-stream.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
-import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
+import { readLogIdentity } from '../../etcd/wal/read/read-identity.ts';
 import { askVoter, type Voter } from '../../health/survey/ask-voter.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { planner } from './planner.ts';

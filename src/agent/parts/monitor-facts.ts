@@ -1,8 +1,8 @@
-import type { FileSystemSpace } from '../../base/free-space.ts';
-import type { AgentStatus, ReadinessCheck } from '../../formats/control.ts';
-import type { DoctorCheck } from '../../formats/doctor-report.ts';
-import type { HostVitals } from '../../formats/host-vitals.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
+import type { FileSystemSpace } from '../../base/disks/free-space.ts';
+import type { AgentStatus, ReadinessCheck } from '../../formats/methods/control.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import type { DoctorCheck } from '../../formats/status/doctor-report.ts';
+import type { HostVitals } from '../../formats/status/host-vitals.ts';
 import type { OwnMember } from '../../health/survey/read-member.ts';
 import type { AuditState } from '../../host/audit/audit-log.ts';
 import type { AuditCounts } from '../../host/audit/audit-tally.ts';

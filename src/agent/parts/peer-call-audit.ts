@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import type { PeerMethod } from '../../formats/peer-methods.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { PeerMethod } from '../../formats/methods/peer-methods.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 
 /**

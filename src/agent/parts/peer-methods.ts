@@ -1,12 +1,12 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { orTimeout } from '../../base/time-limit.ts';
-import { parseMessage } from '../../formats/parse-message.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { orTimeout } from '../../base/time/time-limit.ts';
+import { parseMessage } from '../../formats/fields/parse-message.ts';
 import {
   isPeerMethod,
   PEER_METHODS,
   type PeerHandlers,
   type PeerResult,
-} from '../../formats/peer-methods.ts';
+} from '../../formats/methods/peer-methods.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import { PeerProtocols } from '../../mesh/peer-protocols.ts';

@@ -1,10 +1,10 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import { readListedMember } from '../../health/survey/read-member.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import { findCredentialProblems } from '../../host/discovery/credential-problems.ts';
-import { findDifferences } from '../../host/discovery/find-differences.ts';
-import { findEtcdToStart } from '../../host/discovery/next-settings.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
+import { findCredentialProblems } from '../../host/discovery/mismatches/credential-problems.ts';
+import { findDifferences } from '../../host/discovery/mismatches/find-differences.ts';
+import { findEtcdToStart } from '../../host/discovery/mismatches/next-settings.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { etcdOptions, settingsCheck } from './settings.ts';
 

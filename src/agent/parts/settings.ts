@@ -1,23 +1,23 @@
-import type { KeepPolicy } from '../../backup/catalog/keep-rules.ts';
-import type { RetentionRule } from '../../backup/catalog/retention.ts';
-import type { RemoteSettings } from '../../backup/stores/remote-settings.ts';
-import { AgentError } from '../../base/agent-error.ts';
-import type { HookCommand } from '../../base/run-hook.ts';
-import type { EtcdConnectionOptions } from '../../etcd/client/connection-options.ts';
-import type { LoginSettings } from '../../etcd/client/read-login.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import { parseEtcdConfigFile } from '../../host/config/etcd-config-file.ts';
-import { readProxyVariables } from '../../host/config/proxy-variables.ts';
-import type { ProgramSources } from '../../host/discovery/etcd-to-run.ts';
-import type { SettingsCheck } from '../../host/discovery/find-differences.ts';
-import { bcryptCostOf, findEtcdToStart } from '../../host/discovery/next-settings.ts';
-import { usesClientCertAuth } from '../../host/discovery/read-switch.ts';
+import type { KeepPolicy } from '../../backup/catalog/retention/keep-rules.ts';
+import type { RetentionRule } from '../../backup/catalog/retention/retention.ts';
+import type { RemoteSettings } from '../../backup/stores/remote/remote-settings.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { HookCommand } from '../../base/processes/run-hook.ts';
+import type { EtcdConnectionOptions } from '../../etcd/client/connection/connection-options.ts';
+import type { LoginSettings } from '../../etcd/client/connection/read-login.ts';
+import { readProxyVariables } from '../../host/config/load/proxy-variables.ts';
+import { parseEtcdConfigFile } from '../../host/config/of-etcd/etcd-config-file.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
+import type { SettingsCheck } from '../../host/discovery/mismatches/find-differences.ts';
+import { bcryptCostOf, findEtcdToStart } from '../../host/discovery/mismatches/next-settings.ts';
+import { usesClientCertAuth } from '../../host/discovery/mismatches/read-switch.ts';
+import type { ProgramSources } from '../../host/discovery/programs/etcd-to-run.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { ReplayContext } from '../../host/temporary-etcd/replay-types.ts';
 import type { MeshOptions } from '../../mesh/mesh-options.ts';
-import type { HostIdentity } from '../../recovery/restore/inspect-host.ts';
-import type { OperationsOptions } from '../../recovery/restore/operations-options.ts';
+import type { HostIdentity } from '../../recovery/restore/inspect/inspect-host.ts';
+import type { OperationsOptions } from '../../recovery/restore/runner/operations-options.ts';
 
 // Converts sections of the configuration into the options of each folder, and seconds into milliseconds.
 

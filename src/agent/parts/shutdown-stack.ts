@@ -1,6 +1,6 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { repeat, type Loop, type LoopTools, type RepeatedJob } from '../../base/repeat.ts';
-import { withinTime } from '../../base/within-time.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { repeat, type Loop, type LoopTools, type RepeatedJob } from '../../base/tasks/repeat.ts';
+import { withinTime } from '../../base/time/within-time.ts';
 
 /** Why the parts close. After `reload`, the same process opens them again. */
 export type Ending = 'stop' | 'reload';

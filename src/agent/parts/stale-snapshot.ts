@@ -1,5 +1,5 @@
 import type { Schedule } from '../../backup/schedule/start-schedule.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 
 /** The maximum age of the newest verified snapshot, in seconds. `undefined` if no snapshots are expected. */
 export function staleAfterSeconds(

@@ -1,8 +1,8 @@
 import type { SkippedResult, TakenResult } from '../../backup/take/take-snapshot.ts';
-import { asAgentError } from '../../base/agent-error.ts';
-import type { ErrorCode } from '../../base/error-codes.ts';
-import type { Progress } from '../../formats/control.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import type { Progress } from '../../formats/methods/control.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { AgentParts } from './agent-parts.ts';
 import { unlessRestoring } from './unless-restoring.ts';
 

@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { withOwnSignal } from '../../base/time-limit.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { withOwnSignal } from '../../base/time/time-limit.ts';
 import type { AgentParts } from './agent-parts.ts';
 
 /** Runs `work` with a signal that aborts when a restore begins. Does not run it during one. */

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
-import type { Clock } from '../../base/clock.ts';
 import { createLogger } from '../../base/log/logger.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import { loadConfig, type ConfigChecks } from '../../host/config/load-config.ts';
-import { isMixture } from '../../host/config/recipient-checks.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { loadConfig, type ConfigChecks } from '../../host/config/load/load-config.ts';
+import { isMixture } from '../../host/config/load/recipient-checks.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 
 /** A configuration as the agent read it, with the log that it configures. */

@@ -1,7 +1,7 @@
-import { memoize } from '../../base/memoize.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
-import { isUndo, type OperationPlan, type RestorePlan } from '../../formats/restore-plan.ts';
-import { measureActualLoss, type ActualLoss } from '../../recovery/restore/actual-loss.ts';
+import { memoize } from '../../base/time/memoize.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import { isUndo, type OperationPlan, type RestorePlan } from '../../formats/recovery/plan.ts';
+import { measureActualLoss, type ActualLoss } from '../../recovery/restore/report/actual-loss.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 
 type Parts = Pick<AgentParts, 'operations' | 'call' | 'history' | 'clock'>;

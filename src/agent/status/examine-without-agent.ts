@@ -1,18 +1,21 @@
-import { newestFirst } from '../../backup/catalog/ranking.ts';
-import { SnapshotDirectoryReader, type SnapshotEntry } from '../../backup/catalog/snapshot-directory.ts';
+import { newestFirst } from '../../backup/catalog/ranking/ranking.ts';
+import {
+  SnapshotDirectoryReader,
+  type SnapshotEntry,
+} from '../../backup/catalog/storage/snapshot-directory.ts';
 import { longestWaitOf } from '../../backup/schedule/cron-ticker.ts';
-import { systemCodeOf } from '../../base/agent-error.ts';
-import { systemClock } from '../../base/clock.ts';
+import { systemCodeOf } from '../../base/errors/agent-error.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { NO_LOG } from '../../base/log/log.ts';
 import { readRelease } from '../../base/release.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { connectEtcd } from '../../etcd/client/client.ts';
-import type { HostReport } from '../../formats/doctor-report.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import type { HostReport } from '../../formats/status/doctor-report.ts';
 import type { DoctorContext } from '../../health/doctor/context.ts';
 import { examineHost } from '../../health/doctor/examine-host.ts';
 import { LineageStore } from '../../health/history/lineage-store.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { configReaders } from '../parts/config-readers.ts';
 import { etcdOptions } from '../parts/settings.ts';

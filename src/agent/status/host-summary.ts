@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
-import type { CopyState } from '../../backup/offsite/keep-copy-new.ts';
-import type { HostFingerprint, HostSummary } from '../../formats/cluster-status.ts';
-import type { AgentStatus } from '../../formats/control.ts';
-import type { HostVitals } from '../../formats/host-vitals.ts';
-import { findOwnProblems } from '../../health/advice/find-problems.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import type { CopyState } from '../../backup/offsite/copy-upload/keep-copy-new.ts';
+import type { AgentStatus } from '../../formats/methods/control.ts';
+import type { HostFingerprint, HostSummary } from '../../formats/status/cluster-status.ts';
+import type { HostVitals } from '../../formats/status/host-vitals.ts';
+import { findOwnProblems } from '../../health/advice/problems/find-problems.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import { findOwnMember } from '../../health/survey/read-member.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 import { readHost } from './status.ts';

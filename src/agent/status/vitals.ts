@@ -1,10 +1,10 @@
-import { withinTime } from '../../base/within-time.ts';
-import type { LineageRecord } from '../../formats/generation.ts';
-import type { HostVitals } from '../../formats/host-vitals.ts';
-import { fenceStatusOf } from '../../health/advice/describe-fence.ts';
+import { withinTime } from '../../base/time/within-time.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
+import type { HostVitals } from '../../formats/status/host-vitals.ts';
+import { fenceStatusOf } from '../../health/advice/stopped-etcd/describe-fence.ts';
 import type { OwnMember } from '../../health/survey/read-member.ts';
 import { readVitals } from '../../health/survey/read-vitals.ts';
-import { offsiteHashes } from '../../host/config/compare-offsite.ts';
+import { offsiteHashes } from '../../host/config/offsite/compare-offsite.ts';
 import type { AgentParts } from '../parts/agent-parts.ts';
 
 /** A disk that hangs must not delay the status. The check `state` reports it. */

@@ -1,11 +1,11 @@
-import { asAgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { PassPoint } from '../../base/crash-point.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { repeat } from '../../base/repeat.ts';
-import type { LogIdentity } from '../../etcd/wal/record-data.ts';
-import type { ChainId } from '../../formats/log-piece.ts';
+import type { PassPoint } from '../../base/tasks/crash-point.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import { repeat } from '../../base/tasks/repeat.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { LogIdentity } from '../../etcd/wal/records/record-data.ts';
+import type { ChainId } from '../../formats/log/log-piece.ts';
 import { linkIn, type LogBlock } from '../pieces/log-block.ts';
 import { AskedMember, type AskVoter, type MemberAccess } from './ask-member.ts';
 import { ClockSteps } from './clock-steps.ts';

@@ -1,11 +1,11 @@
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readLinearizably } from '../../etcd/client/cluster-reads.ts';
-import { isLearnerRefusal, isNotAllowed } from '../../etcd/client/grpc-failure.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
-import type { LogIdentity } from '../../etcd/wal/record-data.ts';
-import type { Checkpoint } from '../../formats/log-piece.ts';
-import type { MemberFacts } from '../../formats/membership.ts';
+import { isLearnerRefusal, isNotAllowed } from '../../etcd/client/connection/grpc-failure.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
+import type { LogIdentity } from '../../etcd/wal/records/record-data.ts';
+import type { Checkpoint } from '../../formats/log/log-piece.ts';
+import type { MemberFacts } from '../../formats/recovery/membership.ts';
 
 /**
  * Whether a member has all entries that its cluster had committed when it was asked. `unknown`: it

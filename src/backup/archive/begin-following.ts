@@ -1,19 +1,18 @@
-import { lookAt } from '../../base/directory-access.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
-import { readOrigin } from '../../etcd/wal/read-beginning.ts';
-import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
-import type { LogIdentity } from '../../etcd/wal/record-data.ts';
-import { listSegments, type Segment } from '../../etcd/wal/segments.ts';
-import { WalCursor } from '../../etcd/wal/wal-cursor.ts';
-import type { LineageRecord, Generation } from '../../formats/generation.ts';
-import { ENDED_WITHOUT_ORIGIN, findEnd, type HistoryClaim } from '../../formats/history.ts';
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { damagedLog, indexOfLink, linkIn, type LogBlock } from '../pieces/log-block.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
+import { readOrigin } from '../../etcd/wal/read/read-beginning.ts';
+import { readLogIdentity } from '../../etcd/wal/read/read-identity.ts';
+import { WalCursor } from '../../etcd/wal/read/wal-cursor.ts';
+import type { LogIdentity } from '../../etcd/wal/records/record-data.ts';
+import { listSegments, type Segment } from '../../etcd/wal/records/segments.ts';
+import type { LineageRecord, Generation } from '../../formats/cluster/generation.ts';
+import { ENDED_WITHOUT_ORIGIN, findEnd, type HistoryClaim } from '../../formats/cluster/history.ts';
+import type { ChainId, PieceSummary } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { damagedLog, indexOfLink, linkAfter, linkIn, type LogBlock } from '../pieces/log-block.ts';
 import { isOfLog } from './ask-member.ts';
 import { ChainAppender, type AppenderParts, type ChainStart } from './chain-appender.ts';
 import { chainToContinue, firstIndexOf, newChain, type LogExtent } from './choose-start.ts';
-import { hasRequestOf } from './find-request.ts';
 import { chainOf, hasSameName, madeUpOrigin } from './piece-names.ts';
 import { chainsIn, endMsOf, type LocalBase } from './piece-retention.ts';
 
@@ -144,4 +143,32 @@ async function continueChain(parts: BeginParts, last: PieceSummary, signal: Abor
   const knownMs = isWhole ? last.lastMs : undefined;
   const completeMs = note !== undefined && knownMs === atMs ? note.completeMs : knownMs;
   return { chain, fromIndex: indexOfLink(link) ?? index, end, note, knownMs, completeMs };
+}
+
+/**
+ * Whether a log has the request of one of these links. Reads only the segments between them.
+ *
+ * @throws {AgentError} The errors of `WalCursor`.
+ */
+async function hasRequestOf(
+  links: readonly string[],
+  { walDir, segments }: { readonly walDir: string; readonly segments: readonly Segment[] },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const indices = links
+    .flatMap((link) => indexOfLink(link) ?? [])
+    .filter((index) => index >= (segments[0]?.firstIndex ?? Infinity));
+  if (indices.length === 0) return false;
+  const cursor = new WalCursor(walDir, segments, Math.min(...indices));
+  const { entries } = cursor;
+  for (let isAtEnd = false; !isAtEnd;) {
+    isAtEnd = (await cursor.read(signal)) !== 'more';
+    // A stopped member has not recorded that its last entries are committed.
+    if (isAtEnd && entries.last !== undefined) entries.applied(entries.last);
+    const read = entries.take();
+    const wanted = read.filter(({ index }) => indices.includes(index));
+    if (wanted.some((entry) => links.includes(linkAfter(undefined, [entry]) ?? ''))) return true;
+    isAtEnd ||= (read.at(-1)?.index ?? 0) >= Math.max(...indices);
+  }
+  return false;
 }

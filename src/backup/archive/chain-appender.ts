@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import type { ChainId, BlockNote } from '../../formats/log-piece.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { ChainId, BlockNote } from '../../formats/log/log-piece.ts';
 import { MAX_LOOK_DISTANCE_MS } from '../pieces/coverage.ts';
 import {
   areInConflict,

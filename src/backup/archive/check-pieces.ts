@@ -1,7 +1,7 @@
-import { compareHistories } from '../../formats/history.ts';
-import type { ChainId } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { logStartOf } from '../catalog/base-index.ts';
+import { compareHistories } from '../../formats/cluster/history.ts';
+import type { ChainId } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { logStartOf } from '../catalog/ranking/base-index.ts';
 import { continuationOf, holeText, withinReadLimit } from './find-hole.ts';
 import type { StoredPieces } from './stored-pieces.ts';
 

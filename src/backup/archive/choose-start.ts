@@ -1,5 +1,5 @@
-import { compareHistories, hasMadeUpOrigin, type KnownHistories } from '../../formats/history.ts';
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import { compareHistories, hasMadeUpOrigin, type KnownHistories } from '../../formats/cluster/history.ts';
+import type { ChainId, PieceSummary } from '../../formats/log/log-piece.ts';
 import { chainName, chainOf } from './piece-names.ts';
 import { chainsIn, type LocalBase } from './piece-retention.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { joined, type TimeRange } from '../pieces/coverage.ts';
 
 /** NTP corrects smaller errors slowly. */

@@ -1,6 +1,6 @@
-import { collect } from '../../base/batches.ts';
-import { compareHistories, type CommittedEnd, type EndComparison } from '../../formats/history.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
+import { collect } from '../../base/tasks/batches.ts';
+import { compareHistories, type CommittedEnd, type EndComparison } from '../../formats/cluster/history.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
 import { areInConflict } from '../pieces/log-block.ts';
 import type { LogSource, Piece } from '../pieces/log-source.ts';
 import { readChain } from '../pieces/read-chain.ts';

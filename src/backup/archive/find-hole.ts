@@ -1,7 +1,7 @@
-import { momentText } from '../../base/moment-text.ts';
-import type { PieceSummary, ChainId } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isBaseFrom, logStartOf } from '../catalog/base-index.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import type { PieceSummary, ChainId } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { isBaseFrom, logStartOf } from '../catalog/ranking/base-index.ts';
 import { stretchesOf } from '../pieces/coverage.ts';
 
 // How far the pieces of one chain continue a base. Pure.

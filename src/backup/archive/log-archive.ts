@@ -1,5 +1,5 @@
-import type { ChainId } from '../../formats/log-piece.ts';
-import type { WindowCut } from '../../formats/log-status.ts';
+import type { ChainId } from '../../formats/log/log-piece.ts';
+import type { WindowCut } from '../../formats/log/log-status.ts';
 import type { TimeRange } from '../pieces/coverage.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import type { LogSource } from '../pieces/log-source.ts';

@@ -1,8 +1,8 @@
-import { limitGarbage } from '../../base/limit-garbage.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
-import { positionOf } from '../../etcd/wal/member-position.ts';
-import type { LogIdentity } from '../../etcd/wal/record-data.ts';
-import type { ChainId } from '../../formats/log-piece.ts';
+import { limitGarbage } from '../../base/tasks/limit-garbage.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
+import { positionOf } from '../../etcd/wal/read/member-position.ts';
+import type { LogIdentity } from '../../etcd/wal/records/record-data.ts';
+import type { ChainId } from '../../formats/log/log-piece.ts';
 import { isOfLog, type AskedMember, type Standing } from './ask-member.ts';
 import { beginFollowing, type BeginParts, type Following } from './begin-following.ts';
 

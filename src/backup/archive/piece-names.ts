@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { MADE_UP_ORIGIN } from '../../formats/history.ts';
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import { MADE_UP_ORIGIN } from '../../formats/cluster/history.ts';
+import type { ChainId, PieceSummary } from '../../formats/log/log-piece.ts';
 
 // A chain is a directory, and the name of a closed piece is its summary. So a list reads no piece.
 

@@ -1,7 +1,7 @@
-import { compareHistories, type EndedHistory } from '../../formats/history.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { baseIndexOf } from '../catalog/base-index.ts';
+import { compareHistories, type EndedHistory } from '../../formats/cluster/history.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { baseIndexOf } from '../catalog/ranking/base-index.ts';
 import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
 import { chainName } from './piece-names.ts';
 

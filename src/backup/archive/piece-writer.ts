@@ -1,12 +1,12 @@
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { PassPoint } from '../../base/crash-point.ts';
-import { changeIn, lookAt } from '../../base/directory-access.ts';
+import { changeIn, lookAt } from '../../base/disks/directory-access.ts';
 import { removeIfEmpty } from '../../base/files/directories.ts';
 import { renameDurably, syncDirectory } from '../../base/files/durable-file.ts';
 import { writeFully } from '../../base/files/write-fully.ts';
-import { withOwnSignal } from '../../base/time-limit.ts';
-import type { ChainId, PieceHeader, PieceSummary } from '../../formats/log-piece.ts';
+import type { PassPoint } from '../../base/tasks/crash-point.ts';
+import { withOwnSignal } from '../../base/time/time-limit.ts';
+import type { ChainId, PieceHeader, PieceSummary } from '../../formats/log/log-piece.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import { encodeHeader, extendedBy } from '../pieces/piece-file.ts';
 import { chainOf, closedFileName, openFileName, pieceName } from './piece-names.ts';

@@ -3,8 +3,8 @@ import {
   canRaiseRevision,
   hasRefusableRead,
   isAlarmChangeOfUser,
-} from '../../etcd/wal/replay-risks.ts';
-import type { Checkpoint, BlockNote } from '../../formats/log-piece.ts';
+} from '../../etcd/wal/requests/replay-risks.ts';
+import type { Checkpoint, BlockNote } from '../../formats/log/log-piece.ts';
 import type { LogEntry } from '../pieces/log-block.ts';
 import { RevisionTrail } from './revision-trail.ts';
 

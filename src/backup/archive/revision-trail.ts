@@ -1,5 +1,5 @@
-import { canRaiseRevision } from '../../etcd/wal/replay-risks.ts';
-import type { Checkpoint } from '../../formats/log-piece.ts';
+import { canRaiseRevision } from '../../etcd/wal/requests/replay-risks.ts';
+import type { Checkpoint } from '../../formats/log/log-piece.ts';
 import type { LogEntry } from '../pieces/log-block.ts';
 
 /** A revision that the member had after one of the entries from `fromIndex` to `toIndex`. */

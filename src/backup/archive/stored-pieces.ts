@@ -1,11 +1,11 @@
 import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
-import { lookAt } from '../../base/directory-access.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { namesIn } from '../../base/files/directories.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
-import { compareHistories } from '../../formats/history.ts';
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
+import { compareHistories } from '../../formats/cluster/history.ts';
+import type { ChainId, PieceSummary } from '../../formats/log/log-piece.ts';
 import type { LogBlock } from '../pieces/log-block.ts';
 import type { LogSource } from '../pieces/log-source.ts';
 import { encodeHeader, extendedBy, readPiece, type PieceExtent } from '../pieces/piece-file.ts';

@@ -1,25 +1,30 @@
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { changeIn } from '../../base/directory-access.ts';
+import { changeIn } from '../../base/disks/directory-access.ts';
+import type { OnBytes } from '../../base/encodings/hash-file.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
-import { changedText } from '../../base/messages/hash-mismatch.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import type { AuthState } from '../../formats/auth-state.ts';
-import type { EncryptionNeed } from '../../formats/encryption-keys.ts';
-import type { IncludedFiles } from '../../formats/included-files.ts';
-import { withContradiction } from '../../formats/snapshot-dispute.ts';
-import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot-manifest.ts';
-import { summarize, type CatalogSummary, type StoredEntries, type UnusableEntry } from './catalog-summary.ts';
-import { findLatest } from './find-latest.ts';
-import { canBeLatest, withVerification } from './grade.ts';
-import { importedAgain, importFile, isSameImport, type AddLog, type ImportOptions } from './import-file.ts';
-import type { KeepDecision } from './keep-rules.ts';
-import { newestFirst, type Lineage } from './ranking.ts';
-import { requireSpace } from './require-space.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import { changedText } from '../../base/text/hash-mismatch.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { AuthState } from '../../formats/cluster/auth-state.ts';
+import type { EncryptionNeed } from '../../formats/snapshot/encryption-keys.ts';
+import type { IncludedFiles } from '../../formats/snapshot/included-files.ts';
+import { withContradiction } from '../../formats/snapshot/snapshot-dispute.ts';
+import type { SnapshotManifest, SnapshotVerification } from '../../formats/snapshot/snapshot-manifest.ts';
+import {
+  importedAgain,
+  importFile,
+  isSameImport,
+  type AddLog,
+  type ImportOptions,
+} from './import-export/import-file.ts';
+import { findLatest } from './ranking/find-latest.ts';
+import { newestFirst, type Lineage } from './ranking/ranking.ts';
+import { UsableDates } from './ranking/usable-dates.ts';
+import type { KeepDecision } from './retention/keep-rules.ts';
+import { requireSpace } from './retention/require-space.ts';
 import {
   chooseForRoom,
   chooseExpired,
@@ -27,17 +32,23 @@ import {
   findEndedHistory,
   whyKept,
   type RetentionRule,
-} from './retention.ts';
-import type { SnapshotDirectory } from './snapshot-directory.ts';
+} from './retention/retention.ts';
 import { takenId, unknownSnapshot } from './storage/catalog-errors.ts';
+import {
+  summarize,
+  type CatalogSummary,
+  type StoredEntries,
+  type UnusableEntry,
+} from './storage/catalog-summary.ts';
 import { HeldBack } from './storage/held-back.ts';
 import { ReadLocks } from './storage/read-locks.ts';
+import type { SnapshotDirectory } from './storage/snapshot-directory.ts';
 import type { KeptDraft, SnapshotDraft } from './storage/snapshot-draft.ts';
 import { VerifiedFiles } from './storage/verified-files.ts';
-import { UsableDates } from './usable-dates.ts';
-import type { Verifier } from './verifier.ts';
-import { verifyDownload } from './verify-download.ts';
-import { verifyStoredFile } from './verify-file.ts';
+import { canBeLatest, withVerification } from './verify/grade.ts';
+import type { Verifier } from './verify/verifier.ts';
+import { verifyDownload } from './verify/verify-download.ts';
+import { verifyStoredFile } from './verify/verify-file.ts';
 
 const READ_BYTES = 256 * 1024;
 const READ_AUTH_TIMEOUT_MS = 10_000;

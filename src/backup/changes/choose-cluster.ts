@@ -1,5 +1,5 @@
-import { momentText } from '../../base/moment-text.ts';
-import type { LineageRecord } from '../../formats/generation.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
 import type { Times } from './choose-revisions.ts';
 
 export interface ListedCluster {

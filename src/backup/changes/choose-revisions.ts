@@ -1,6 +1,6 @@
-import { committedRevisionOf } from '../../formats/committed-revision.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { undatedKind } from '../catalog/dates.ts';
+import { committedRevisionOf } from '../../formats/snapshot/committed-revision.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { undatedKind } from '../catalog/ranking/dates.ts';
 import type { Piece } from '../pieces/log-source.ts';
 import { revisionAround, SECOND_MS, timeOfMark, type Mark } from './log-marks.ts';
 

@@ -1,11 +1,11 @@
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile } from '../../etcd/bbolt/page-file.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
-import { idToHex } from '../../etcd/client/wire-numbers.ts';
+import { idToHex } from '../../etcd/client/grpc-calls/wire-numbers.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
 import { visitChanges, type Visit } from '../../etcd/kubernetes/visit-changes.ts';
-import { readLeases } from '../../etcd/mvcc/stored-leases.ts';
-import type { RevivedKeys } from '../../formats/ended-leases.ts';
+import { readLeases } from '../../etcd/mvcc/buckets/stored-leases.ts';
+import type { RevivedKeys } from '../../formats/log/ended-leases.ts';
 
 /** Kubernetes gives these keys a lease only to limit their age. Its locks have none. */
 const HARMLESS = /^\/registry\/(events|masterleases|peerserverleases)\//;

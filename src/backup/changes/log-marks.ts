@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { MAX_LOOK_DISTANCE_MS, stretchesOf } from '../pieces/coverage.ts';
 import type { Piece } from '../pieces/log-source.ts';
 import { readChain, type EntryRun } from '../pieces/read-chain.ts';

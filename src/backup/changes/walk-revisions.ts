@@ -1,17 +1,18 @@
-import { asAgentError } from '../../base/agent-error.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { formatCounted } from '../../base/text/units.ts';
 import { runInThread } from '../../base/threads/run-in-thread.ts';
-import { formatCounted } from '../../base/units.ts';
-import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
-import { MAX_KEY_BYTES, type HistoryGap, type KeyChange } from '../../formats/changes.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { logStartOf } from '../catalog/base-index.ts';
+import type { ChangePlace } from '../../etcd/mvcc/changes/keyspace-entries.ts';
+import { canRaiseRevision, certainPutsOf } from '../../etcd/wal/requests/replay-risks.ts';
+import { MAX_KEY_BYTES, type HistoryGap, type KeyChange } from '../../formats/log/changes.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { CheckpointSplitter } from '../../host/temporary-etcd/checkpoints.ts';
+import { hasExactIndex, logStartOf } from '../catalog/ranking/base-index.ts';
 import type { Piece } from '../pieces/log-source.ts';
 import { readChain, type EntryRun } from '../pieces/read-chain.ts';
 import type { Route } from '../points/point-bases.ts';
 import type { OnPointProgress, PointContext } from '../points/point-context.ts';
 import { replayLog } from '../points/replay-log.ts';
-import { readLoggedSpans } from './logged-changes.ts';
-import type { ChangeBatch, ChangesToRead, Compacted } from './read-changes.ts';
+import { kindOfPut, type ChangeBatch, type ChangesToRead, type Compacted } from './read-changes.ts';
 
 /** A file with all changes after `compactRevision`, up to `revision`. */
 export interface FileToWalk {
@@ -222,5 +223,70 @@ export class RevisionWalk {
   #note(source: string, error: unknown): void {
     this.#signal.throwIfAborted();
     this.#history.onProblem(`cannot read ${source}: ${asAgentError(error).message}`);
+  }
+}
+
+/** The writes between two checkpoints of the log. */
+interface LoggedSpan {
+  readonly lastRevision: number;
+  /** `undefined` if only a replay can tell them. */
+  readonly changes: readonly KeyChange[] | undefined;
+}
+
+/** Pieces of release 0.2.0 have no checkpoints, and would be one span. */
+const MAX_CHANGES = 100_000;
+
+/**
+ * Yields spans, and starts before `firstRevision`. If the checkpoints prove that each request of a
+ * span wrote, its puts and their revisions are known without etcd.
+ *
+ * @throws {AgentError} `LOG_GAP`
+ */
+async function* readLoggedSpans(
+  {
+    base,
+    pieces,
+    lastIndex,
+  }: { readonly base: SnapshotManifest; readonly pieces: readonly Piece[]; readonly lastIndex: number },
+  firstRevision: number,
+  signal: AbortSignal,
+): AsyncGenerator<LoggedSpan> {
+  const ofBase = logStartOf(base);
+  const afterIndex = pieces
+    .filter(({ revisionAtMost = Infinity }) => revisionAtMost < firstRevision)
+    .reduce((index, { firstIndex }) => Math.max(index, firstIndex - 1), ofBase.afterIndex);
+  const isAtBase = afterIndex === ofBase.afterIndex;
+  let span = new OpenSpan(base.revision, isAtBase && hasExactIndex(base));
+  const splitter = new CheckpointSplitter({ index: afterIndex, revision: base.revision, count: 0 });
+  for await (const run of readChain(pieces, { ...(isAtBase ? ofBase : { afterIndex }), lastIndex }, signal)) {
+    for (const { entries, checkpoint } of splitter.split(run)) {
+      for (const { request } of entries) span.add(request);
+      if (checkpoint === undefined) continue;
+      yield span.endAt(checkpoint.revision);
+      span = new OpenSpan(checkpoint.revision, true);
+    }
+  }
+}
+
+class OpenSpan {
+  #revision: number;
+  #changes: KeyChange[] | undefined;
+
+  constructor(afterRevision: number, isExact: boolean) {
+    this.#revision = afterRevision;
+    this.#changes = isExact ? [] : undefined;
+  }
+
+  add(request: Buffer | undefined): void {
+    if (this.#changes === undefined || request === undefined || !canRaiseRevision(request)) return;
+    this.#revision += 1;
+    const puts = certainPutsOf(request);
+    for (const { key, value } of puts ?? [])
+      this.#changes.push([this.#revision, kindOfPut(value), key.toString('latin1', 0, MAX_KEY_BYTES)]);
+    if (puts === undefined || this.#changes.length > MAX_CHANGES) this.#changes = undefined;
+  }
+
+  endAt(lastRevision: number): LoggedSpan {
+    return { lastRevision, changes: lastRevision === this.#revision ? this.#changes : undefined };
   }
 }

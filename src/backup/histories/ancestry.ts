@@ -1,13 +1,13 @@
-import type { Lineage } from '../catalog/ranking.ts';
-import type { Generation } from '../../formats/generation.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
 import {
   awaitsDecision,
   compareHistories,
   withoutEnded,
   type EndedHistory,
   type HistoryClaim,
-} from '../../formats/history.ts';
-import type { LogEnd } from '../../formats/snapshot-manifest.ts';
+} from '../../formats/cluster/history.ts';
+import type { LogEnd } from '../../formats/snapshot/snapshot-manifest.ts';
+import type { Lineage } from '../catalog/ranking/ranking.ts';
 
 /** The cluster of a snapshot and its revision there. The manifest of an imported file has no cluster. */
 export interface SnapshotPosition extends HistoryClaim {

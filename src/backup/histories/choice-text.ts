@@ -1,5 +1,5 @@
-import { momentText } from '../../base/moment-text.ts';
-import { commandText, type NextCommand } from '../../formats/next-command.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import { commandText, type NextCommand } from '../../formats/status/next-command.ts';
 import type { HistoryChoice, Offer } from './choose-history.ts';
 import type { History, HistoryStanding } from './map-histories.ts';
 

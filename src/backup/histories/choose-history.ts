@@ -1,6 +1,6 @@
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { rankCandidates, type Lineage } from '../catalog/ranking.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { rankCandidates, type Lineage } from '../catalog/ranking/ranking.ts';
 import type { History, HistoryFacts, HistoryMap, HistoryStanding, StoredCopy } from './map-histories.ts';
 import { rankClusters } from './rank-clusters.ts';
 

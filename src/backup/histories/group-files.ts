@@ -1,4 +1,4 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/text/age.ts';
 import {
   compareHistories,
   findEnd,
@@ -6,11 +6,11 @@ import {
   historyIdOf,
   originOf,
   type EndedHistory,
-} from '../../formats/history.ts';
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
-import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { undatedKind } from '../catalog/dates.ts';
+} from '../../formats/cluster/history.ts';
+import type { ChainId, PieceSummary } from '../../formats/log/log-piece.ts';
+import { isPointSnapshot } from '../../formats/snapshot/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { undatedKind } from '../catalog/ranking/dates.ts';
 import type { Base } from '../pieces/coverage.ts';
 
 // Sorts snapshots and pieces into histories. All guesses about a file without an origin are here.

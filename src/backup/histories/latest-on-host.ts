@@ -1,7 +1,7 @@
-import type { LineageRecord } from '../../formats/generation.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { corruptionTest, findLatest, type Alarms } from '../catalog/find-latest.ts';
-import { canBeLatest } from '../catalog/grade.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { corruptionTest, findLatest, type Alarms } from '../catalog/ranking/find-latest.ts';
+import { canBeLatest } from '../catalog/verify/grade.ts';
 import { snapshotRelation } from './ancestry.ts';
 import { chooseHistory } from './choose-history.ts';
 import { mapHistories, recordsOfHost } from './map-histories.ts';

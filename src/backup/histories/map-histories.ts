@@ -1,17 +1,17 @@
-import type { Generation, LineageRecord } from '../../formats/generation.ts';
+import type { Generation, LineageRecord } from '../../formats/cluster/generation.ts';
 import {
   awaitsDecision,
   historyIdOf,
   originOf,
   type EndedHistory,
   type HistoryClaim,
-} from '../../formats/history.ts';
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
-import type { KnowsDisputes } from '../../formats/member-dispute.ts';
+} from '../../formats/cluster/history.ts';
+import type { ChainId, PieceSummary } from '../../formats/log/log-piece.ts';
 import type { ClaimFile } from '../../formats/offsite/store-claim.ts';
-import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { Lineage } from '../catalog/ranking.ts';
+import type { KnowsDisputes } from '../../formats/snapshot/member-dispute.ts';
+import { isPointSnapshot } from '../../formats/snapshot/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import type { Lineage } from '../catalog/ranking/ranking.ts';
 import { ancestorsOf, type SnapshotPosition } from './ancestry.ts';
 import {
   chainsOf,

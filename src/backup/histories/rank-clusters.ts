@@ -1,5 +1,5 @@
-import { REVISION_STEP } from '../../formats/revision-step.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { REVISION_STEP } from '../../formats/cluster/revision-step.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import { timeOf, type Files } from './group-files.ts';
 
 // Finds the newest data among clusters whose restores no host knows. Pure.

@@ -1,7 +1,7 @@
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { canBeLatest } from '../catalog/grade.ts';
-import { newestFirst, type Lineage } from '../catalog/ranking.ts';
-import { describeState } from '../catalog/state-beside-keys.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { newestFirst, type Lineage } from '../catalog/ranking/ranking.ts';
+import { describeState } from '../catalog/ranking/state-beside-keys.ts';
+import { canBeLatest } from '../catalog/verify/grade.ts';
 
 /** The newest verified snapshots of one host. */
 export interface HostSnapshots {

@@ -1,12 +1,12 @@
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import type { RepeatedJob } from '../../base/repeat.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { RepeatedJob } from '../../base/tasks/repeat.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { isReceived, type Lineage } from '../catalog/ranking.ts';
+import { isReceived, type Lineage } from '../catalog/ranking/ranking.ts';
 import { chooseMissingCopy, isWorthCopying, type HostSnapshots, type MissingCopy } from './choose-copy.ts';
 import { fetchIncludedFiles } from './included-transfer.ts';
 

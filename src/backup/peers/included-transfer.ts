@@ -1,13 +1,13 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { parseStoredJson } from '../../base/stored-json.ts';
+import { parseStoredJson } from '../../base/encodings/stored-json.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { PeerParams, PeerResult } from '../../formats/methods/peer-methods.ts';
 import {
   contentOf,
   formatIncludedFiles,
   INCLUDED_PART_BYTES,
   includedFiles,
   MAX_INCLUDED_DOCUMENT_BYTES,
-} from '../../formats/included-files.ts';
-import type { PeerParams, PeerResult } from '../../formats/peer-methods.ts';
+} from '../../formats/snapshot/included-files.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 

@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { LogSource } from '../pieces/log-source.ts';
 

@@ -1,7 +1,7 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import { PIECE_PART_BYTES, PIECES_PER_PART } from '../../formats/log-transfer.ts';
-import type { PeerHandlers, PeerParams, PeerResult } from '../../formats/peer-methods.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import { PIECE_PART_BYTES, PIECES_PER_PART } from '../../formats/log/log-transfer.ts';
+import type { PeerHandlers, PeerParams, PeerResult } from '../../formats/methods/peer-methods.ts';
 import type { LogSource } from '../pieces/log-source.ts';
 
 type Methods = Pick<PeerHandlers, 'log.pieces' | 'log.read'>;

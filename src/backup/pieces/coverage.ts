@@ -1,5 +1,5 @@
-import { compareHistories, originOf, type SnapshotHistory } from '../../formats/history.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
+import { compareHistories, originOf, type SnapshotHistory } from '../../formats/cluster/history.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
 
 // Which entries and times the pieces of one chain cover. Pure.
 

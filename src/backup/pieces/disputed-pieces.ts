@@ -1,5 +1,5 @@
-import type { MemberDispute } from '../../formats/member-agreement.ts';
-import { spoilsEntries } from '../../formats/member-dispute.ts';
+import type { MemberDispute } from '../../formats/cluster/member-agreement.ts';
+import { spoilsEntries } from '../../formats/snapshot/member-dispute.ts';
 import type { LogBlock } from './log-block.ts';
 import type { Piece } from './log-source.ts';
 

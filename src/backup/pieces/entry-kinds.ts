@@ -1,5 +1,5 @@
-import { bytesIn, numberIn, parseProtobuf, type Message } from '../../base/protobuf-message.ts';
-import { requestTypeOf } from '../../etcd/wal/write-kind.ts';
+import { bytesIn, numberIn, parseProtobuf, type Message } from '../../base/encodings/protobuf.ts';
+import { requestTypeOf } from '../../etcd/wal/requests/write-kind.ts';
 import type { LogEntry } from './log-block.ts';
 
 // The numbers are the fields of InternalRaftRequest (etcd: api/etcdserverpb/raft_internal.proto).

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { constants, deflateRawSync, inflateRawSync } from 'node:zlib';
-import { AgentError } from '../../base/agent-error.ts';
-import { blockNote, type BlockNote } from '../../formats/log-piece.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { blockNote, type BlockNote } from '../../formats/log/log-piece.ts';
 
 // A block has committed entries from one look at the log. It can be checked and copied alone, so a
 // piece is a header and any consecutive blocks. docs/formats.md has the layout.

@@ -1,5 +1,5 @@
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { MemberDispute } from '../../formats/member-agreement.ts';
+import type { MemberDispute } from '../../formats/cluster/member-agreement.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
 
 /** A place that has pieces of the log: this host, a peer, or the off-site store. */
 export interface LogSource {

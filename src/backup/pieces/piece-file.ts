@@ -1,6 +1,6 @@
+import { parseStoredJson } from '../../base/encodings/stored-json.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
-import { parseStoredJson } from '../../base/stored-json.ts';
-import { pieceHeader, type PieceHeader, type PieceSummary } from '../../formats/log-piece.ts';
+import { pieceHeader, type PieceHeader, type PieceSummary } from '../../formats/log/log-piece.ts';
 import { BLOCK_HEAD_BYTES, blockSizeOf, damagedLog, parseBlock, type LogBlock } from './log-block.ts';
 
 const MAX_HEADER_BYTES = 4096;

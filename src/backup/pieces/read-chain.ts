@@ -1,5 +1,5 @@
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { BlockNote } from '../../formats/log-piece.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import type { BlockNote } from '../../formats/log/log-piece.ts';
 import { withoutDisputedRevisions } from './disputed-pieces.ts';
 import {
   areInConflict,

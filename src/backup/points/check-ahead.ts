@@ -1,8 +1,8 @@
 import { stat } from 'node:fs/promises';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { ErrorCode } from '../../base/error-codes.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
-import { canRaiseRevision } from '../../etcd/wal/replay-risks.ts';
+import { canRaiseRevision } from '../../etcd/wal/requests/replay-risks.ts';
 import {
   CheckpointSplitter,
   differenceFrom,

@@ -1,15 +1,15 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { momentText } from '../../base/moment-text.ts';
-import { committedRevisionOf } from '../../formats/committed-revision.ts';
-import type { Generation } from '../../formats/generation.ts';
-import type { HistoryClaim } from '../../formats/history.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isEtcd34 } from '../catalog/base-index.ts';
-import { canBeLatest } from '../catalog/grade.ts';
-import type { Lineage } from '../catalog/ranking.ts';
-import { coveredTimes, joined, markedTimes, type TimeRange } from '../pieces/coverage.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
+import type { HistoryClaim } from '../../formats/cluster/history.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import { committedRevisionOf } from '../../formats/snapshot/committed-revision.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { isEtcd34 } from '../catalog/ranking/base-index.ts';
+import type { Lineage } from '../catalog/ranking/ranking.ts';
+import { canBeLatest } from '../catalog/verify/grade.ts';
 import type { Chain } from '../histories/group-files.ts';
+import { coveredTimes, joined, markedTimes, type TimeRange } from '../pieces/coverage.ts';
 import { baseOf, lastTimeOf, routesOf, type PointBase, type Route } from './point-bases.ts';
 
 // Chooses how to reach a point in time. Pure.

@@ -1,5 +1,5 @@
-import { bytesIn, idIn, parseProtobuf } from '../../base/protobuf-message.ts';
-import type { SoundKeyspace } from '../catalog/check-structure.ts';
+import { bytesIn, idIn, parseProtobuf } from '../../base/encodings/protobuf.ts';
+import type { SoundKeyspace } from '../catalog/verify/check-structure.ts';
 
 // Compares a replayed database with the snapshot that it must equal. Pure.
 

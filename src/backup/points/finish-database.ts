@@ -1,12 +1,12 @@
-import { stat } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
-import type { IncludedFiles } from '../../formats/included-files.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { requireSound, type SoundKeyspace } from '../catalog/check-structure.ts';
+import { rename, stat } from 'node:fs/promises';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { runInThread } from '../../base/threads/run-in-thread.ts';
+import type { IncludedFiles } from '../../formats/snapshot/included-files.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { requireSound, type SoundKeyspace } from '../catalog/verify/check-structure.ts';
 import { appendTrailer } from '../take/pinned-copy.ts';
 import type { OnPointProgress, PointContext } from './point-context.ts';
 import type { MadePoint } from './point-manifest.ts';
-import { shrinkDatabase } from './shrink-database.ts';
 
 interface FileToFinish {
   readonly revision: number;
@@ -70,4 +70,42 @@ export async function includedFilesOf(
     );
     return undefined;
   }
+}
+
+/** A database with a smaller share of free pages is not rewritten: the cluster's was as large. */
+const MIN_FREE_SHARE = 0.05;
+/** The cluster has run with the file of its member, so a rewrite must pay by shorter transfers. */
+const MIN_FREE_SHARE_OF_MEMBER = 0.4;
+/** A database that has grown by less is not rewritten, because each round adds a few pages. */
+const SMALL_GROWTH_BYTES = 256 << 10;
+
+interface DatabaseToShrink {
+  readonly path: string;
+  readonly keyspace: SoundKeyspace;
+  readonly baseBytes: number;
+  readonly isMemberFile?: boolean | undefined;
+}
+
+/**
+ * Removes the free pages of a verified database that has grown. In a replay, writes are far ahead of the
+ * compactions, and etcd's quota counts free pages too. So a restored cluster could refuse writes.
+ *
+ * @returns Whether the file was replaced.
+ * @throws {AgentError} `NO_SPACE`, and the file system's error.
+ */
+async function shrinkDatabase(
+  { catalog, threadProgram }: PointContext,
+  { path, keyspace, baseBytes, isMemberFile = false }: DatabaseToShrink,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { sizeBytes, pagesInUse, pageSizeBytes } = keyspace;
+  const usedBytes = pagesInUse * pageSizeBytes;
+  const freeShare =
+    isMemberFile && keyspace.facts.alarms.length === 0 ? MIN_FREE_SHARE_OF_MEMBER : MIN_FREE_SHARE;
+  if (sizeBytes <= Math.max(baseBytes + SMALL_GROWTH_BYTES, usedBytes / (1 - freeShare))) return false;
+  await catalog.requireSpace(usedBytes);
+  const to = `${path}.shrunk`;
+  await runInThread(threadProgram, { job: 'rewrite-database', params: { from: path, to } }, { signal });
+  await rename(to, path);
+  return true;
 }

@@ -1,10 +1,10 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
-import { canChangeAuth } from '../../etcd/wal/replay-risks.ts';
-import { writeKindOf } from '../../etcd/wal/write-kind.ts';
-import type { Checkpoint } from '../../formats/log-piece.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { KeyspaceFacts } from '../../etcd/mvcc/buckets/keyspace-facts.ts';
+import { canChangeAuth } from '../../etcd/wal/requests/replay-risks.ts';
+import { writeKindOf } from '../../etcd/wal/requests/write-kind.ts';
+import type { Checkpoint } from '../../formats/log/log-piece.ts';
 import type { ReplayRun } from '../../host/temporary-etcd/replay-types.ts';
-import { hasExactIndex } from '../catalog/base-index.ts';
+import { hasExactIndex } from '../catalog/ranking/base-index.ts';
 import type { Piece } from '../pieces/log-source.ts';
 import { readChain } from '../pieces/read-chain.ts';
 import type { Route } from './point-bases.ts';

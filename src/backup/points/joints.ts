@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Joint } from '../../formats/point.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { Joint } from '../../formats/log/point.ts';
 import type { ReplayEntry } from '../../host/temporary-etcd/replay-types.ts';
 import { digestOf } from '../pieces/log-block.ts';
 import type { Piece } from '../pieces/log-source.ts';

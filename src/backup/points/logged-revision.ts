@@ -1,5 +1,5 @@
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { LogSource } from '../pieces/log-source.ts';
 import { readPiece } from '../pieces/piece-file.ts';
 

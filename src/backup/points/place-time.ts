@@ -1,7 +1,7 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { collect } from '../../base/batches.ts';
-import { momentText } from '../../base/moment-text.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import { collect } from '../../base/tasks/batches.ts';
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/text/age.ts';
+import { momentText } from '../../base/text/moment-text.ts';
 import { timesOf, type TimeRange } from '../pieces/coverage.ts';
 import { indexOfLink } from '../pieces/log-block.ts';
 import type { Piece } from '../pieces/log-source.ts';

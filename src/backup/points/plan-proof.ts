@@ -1,9 +1,9 @@
-import { compareHistories } from '../../formats/history.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { logStartOf } from '../catalog/base-index.ts';
-import { canBeLatest } from '../catalog/grade.ts';
+import { compareHistories } from '../../formats/cluster/history.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import { isPointSnapshot } from '../../formats/snapshot/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { logStartOf } from '../catalog/ranking/base-index.ts';
+import { canBeLatest } from '../catalog/verify/grade.ts';
 import { MAX_LOOK_DISTANCE_MS, stretchesOf, type Stretch } from '../pieces/coverage.ts';
 
 // Chooses the snapshot and the pieces from which a replay must reach a tested snapshot. Pure.

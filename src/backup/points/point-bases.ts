@@ -1,8 +1,8 @@
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { baseIndexOf } from '../catalog/base-index.ts';
-import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { baseIndexOf } from '../catalog/ranking/base-index.ts';
 import { canContinue, highestRevisionOf, type Chain } from '../histories/group-files.ts';
+import { basesOf, stretchesOf, type Base, type Stretch } from '../pieces/coverage.ts';
 
 // Finds the snapshots from which each stretch of the log can be replayed. Pure.
 

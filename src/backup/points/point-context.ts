@@ -1,7 +1,7 @@
 import type { Log } from '../../base/log/log.ts';
 import type { ReplayContext } from '../../host/temporary-etcd/replay-types.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import type { Verifier } from '../catalog/verifier.ts';
+import type { Verifier } from '../catalog/verify/verifier.ts';
 
 export interface PointContext extends ReplayContext {
   readonly catalog: Catalog;

@@ -1,11 +1,11 @@
-import { MADE_FOR_POINT } from '../../formats/point-snapshot.ts';
-import { contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
-import { MANIFEST_VERSION, type SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { newerVersion } from '../../host/discovery/etcd-release.ts';
-import type { SoundKeyspace } from '../catalog/check-structure.ts';
-import { verifiedFacts } from '../catalog/database-facts.ts';
-import { makeSnapshotId } from '../catalog/snapshot-id.ts';
-import { authRecords } from '../catalog/state-beside-keys.ts';
+import { MADE_FOR_POINT } from '../../formats/snapshot/point-snapshot.ts';
+import { contradictionOf, withContradiction } from '../../formats/snapshot/snapshot-dispute.ts';
+import { MANIFEST_VERSION, type SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { newerVersion } from '../../host/discovery/programs/etcd-release.ts';
+import { authRecords } from '../catalog/ranking/state-beside-keys.ts';
+import { makeSnapshotId } from '../catalog/storage/snapshot-id.ts';
+import type { SoundKeyspace } from '../catalog/verify/check-structure.ts';
+import { verifiedFacts } from '../catalog/verify/database-facts.ts';
 
 export interface MadePoint extends Pick<
   SnapshotManifest,

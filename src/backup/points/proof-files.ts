@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path';
-import { readRequests } from '../../etcd/wal/request-file.ts';
-import type { ProofOrder } from '../../formats/restore-proof.ts';
+import { readRequests } from '../../etcd/wal/read/request-file.ts';
+import type { ProofOrder } from '../../formats/log/restore-proof.ts';
 import type { ReplayRun } from '../../host/temporary-etcd/replay-types.ts';
 import type { Piece } from '../pieces/log-source.ts';
 import { readChain, type IndexRange } from '../pieces/read-chain.ts';

@@ -1,6 +1,6 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
-import { asAgentError } from '../../base/agent-error.ts';
-import type { ReachedPoint } from '../../formats/point.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/text/age.ts';
+import type { ReachedPoint } from '../../formats/log/point.ts';
 import { MAX_LOOK_DISTANCE_MS } from '../pieces/coverage.ts';
 import { isWrite } from '../pieces/entry-kinds.ts';
 import type { Piece } from '../pieces/log-source.ts';

@@ -1,15 +1,15 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
-import { changedText } from '../../base/messages/hash-mismatch.ts';
-import { formatCount, formatDuration } from '../../base/units.ts';
-import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { changedText } from '../../base/text/hash-mismatch.ts';
+import { formatCount, formatDuration } from '../../base/text/units.ts';
+import { isPointSnapshot } from '../../formats/snapshot/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import { replayEntries } from '../../host/temporary-etcd/replay-entries.ts';
 import type { Replayed, ReplayOptions } from '../../host/temporary-etcd/replay-types.ts';
 import { openScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
-import { logStartOf } from '../catalog/base-index.ts';
+import { logStartOf } from '../catalog/ranking/base-index.ts';
 import type { OnPointProgress, PointContext } from './point-context.ts';
 
 export interface LogReplay extends Omit<ReplayOptions, 'onState'> {

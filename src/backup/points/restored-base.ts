@@ -1,9 +1,9 @@
 import { runInThread } from '../../base/threads/run-in-thread.ts';
-import type { Generation } from '../../formats/generation.ts';
-import type { ChainId, PieceSummary } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isRestoredBase } from '../catalog/base-index.ts';
-import { copyThatEarlierReleasesDate } from '../catalog/dates.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
+import type { ChainId, PieceSummary } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { isRestoredBase } from '../catalog/ranking/base-index.ts';
+import { copyThatEarlierReleasesDate } from '../catalog/ranking/dates.ts';
 import { NO_REQUEST } from '../pieces/log-block.ts';
 import { composeManifest } from '../take/compose-manifest.ts';
 import { finishDatabase, includedFilesOf } from './finish-database.ts';

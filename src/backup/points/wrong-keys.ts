@@ -2,9 +2,9 @@ import { dirname } from 'node:path';
 import { writeDurably } from '../../base/files/durable-file.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { openPageFile, type PageFile } from '../../etcd/bbolt/page-file.ts';
-import { diffKeys, isRepairable } from '../../etcd/mvcc/diff-keys.ts';
-import { BUDGET_BYTES, liveKeys } from '../../etcd/mvcc/live-keys.ts';
-import { readRequests, RequestWriter } from '../../etcd/wal/request-file.ts';
+import { diffKeys, isRepairable } from '../../etcd/mvcc/live-keys/diff-keys.ts';
+import { BUDGET_BYTES, liveKeys } from '../../etcd/mvcc/live-keys/live-keys.ts';
+import { readRequests, RequestWriter } from '../../etcd/wal/read/request-file.ts';
 
 /** A key that a restored file has with another value than the replay, or lacks, or alone has. */
 export interface WrongKey {

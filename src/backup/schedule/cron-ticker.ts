@@ -1,8 +1,8 @@
 import { schedule, setLogger } from 'node-cron';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { systemClock } from '../../base/clock.ts';
-import { parseCron, type CronTimes } from '../../base/cron-expression.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { parseCron, type CronTimes } from '../../base/time/cron-expression.ts';
 import { nextDueMs, zoneOffsetOf } from './due-times.ts';
 import { longestPauseMs } from './longest-pause.ts';
 import { patternsOf } from './validate-cron.ts';

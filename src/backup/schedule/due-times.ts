@@ -1,4 +1,4 @@
-import type { CronTimes } from '../../base/cron-expression.ts';
+import type { CronTimes } from '../../base/time/cron-expression.ts';
 
 const SECOND_MS = 1000;
 const DAY_MS = 86_400_000;

@@ -1,4 +1,4 @@
-import type { CronTimes } from '../../base/cron-expression.ts';
+import type { CronTimes } from '../../base/time/cron-expression.ts';
 import { isDueOn, isEveryHour, type ZoneOffset } from './due-times.ts';
 
 const HOUR_MS = 3_600_000;

@@ -1,6 +1,6 @@
-import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/age.ts';
-import { asAgentError } from '../../base/agent-error.ts';
-import type { ScheduleRecord } from '../../formats/schedule-record.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { MAX_CLOCK_DIFFERENCE_MS } from '../../base/text/age.ts';
+import type { ScheduleRecord } from '../../formats/snapshot/schedule-record.ts';
 
 // Pure functions that update a schedule record. Times are in milliseconds since the epoch.
 

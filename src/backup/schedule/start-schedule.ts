@@ -1,16 +1,16 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { examineStateFile, readOrSetAside } from '../../base/files/state-file.ts';
 import { FailureLog } from '../../base/log/failure-log.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import {
   formatScheduleRecord,
   scheduleRecord,
   type ScheduledRun,
   type ScheduleRecord,
-} from '../../formats/schedule-record.ts';
+} from '../../formats/snapshot/schedule-record.ts';
 import { longestWaitOf, startTicker, type CronTicker } from './cron-ticker.ts';
 import * as tally from './run-tally.ts';
 import { validateCron } from './validate-cron.ts';

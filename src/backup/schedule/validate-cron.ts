@@ -1,6 +1,6 @@
 import { createTask, validate } from 'node-cron';
-import { messageOf } from '../../base/agent-error.ts';
-import { parseCron, type CronTimes } from '../../base/cron-expression.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { parseCron, type CronTimes } from '../../base/time/cron-expression.ts';
 import { zoneOffsetOf } from './due-times.ts';
 
 /** Returns why a cron expression is invalid or never due, or why the time zone is unknown, or `undefined`. */

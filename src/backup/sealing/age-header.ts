@@ -1,4 +1,4 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { MAX_SETTINGS_BYTES } from '../../base/files/input-file.ts';
 import { DECRYPT_BY_HAND } from './read-identities.ts';
 

@@ -6,7 +6,7 @@ import {
   randomBytes,
   type KeyObject,
 } from 'node:crypto';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 
 // The payload of the age format (age-encryption.org/v1). `node:crypto` needs a quarter of the CPU time that the package
 // `age-encryption` needs for it.

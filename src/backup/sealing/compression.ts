@@ -1,7 +1,7 @@
 import { pipeline } from 'node:stream/promises';
 import * as zlib from 'node:zlib';
 import { Gzip, ZstdCompress } from 'minizlib';
-import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
 import { computeSteps, isThrottled, type Throttle } from '../../base/threads/throttle.ts';
 import type { Compression } from '../../formats/offsite/copy-manifest.ts';
 

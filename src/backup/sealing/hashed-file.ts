@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { closeSync, fdatasyncSync, fsyncSync, openSync, writeSync } from 'node:fs';
-import { atPathSync } from '../../base/file-system-error.ts';
+import { atPathSync } from '../../base/errors/file-system-error.ts';
 
 /** One sync of gigabytes at the end would block etcd on the same disk. */
 const SYNC_INTERVAL_BYTES = 32 << 20;

@@ -1,5 +1,5 @@
-import { isIdentity } from '../../base/age-keys.ts';
-import { AgentError } from '../../base/agent-error.ts';
+import { isIdentity } from '../../base/encodings/age-keys.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 
 export const DECRYPT_BY_HAND =
   'Only age can use a key in hardware. Download the copy, run `age -d -i KEY_FILE COPY | zstd -d > snapshot.db` (`gzip -d` for `.gz.age`), and then `lifeboat snapshot import PATH`: see "Keys in hardware" in docs/offsite.md';

@@ -1,8 +1,9 @@
+import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { createHash, type Hash } from 'node:crypto';
-import { statSync } from 'node:fs';
-import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
-import { changedText } from '../../base/messages/hash-mismatch.ts';
+import type { OnBytes } from '../../base/encodings/hash-file.ts';
+import { AgentError, withFileSystemCode } from '../../base/errors/agent-error.ts';
+import { atPathSync } from '../../base/errors/file-system-error.ts';
+import { changedText } from '../../base/text/hash-mismatch.ts';
 import { takeLowestPriority } from '../../base/threads/lowest-priority.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import { isThrottled, type Throttle } from '../../base/threads/throttle.ts';
@@ -11,7 +12,6 @@ import { makeHeader, type AgeHeader, MAX_HEADER_BYTES, openHeader } from './age-
 import { decryptPayload, ENCRYPTED_CHUNK_BYTES, encryptPayload, NONCE_BYTES } from './age-payload.ts';
 import { COMPRESSION, compressFrames, decompressFrames, FRAME_CONTENT_BYTES } from './compression.ts';
 import { HashedFile, type HashedBytes } from './hashed-file.ts';
-import { readBlocks } from './read-blocks.ts';
 
 export interface FileToSeal {
   readonly from: string;
@@ -171,5 +171,42 @@ async function withCodes<T>(work: Promise<T>): Promise<T> {
     return await work;
   } catch (error) {
     throw withFileSystemCode(error);
+  }
+}
+
+interface BytesToRead {
+  readonly path: string;
+  readonly startByte?: number;
+  /** Bytes after it are ignored. */
+  readonly endByte: number;
+  readonly blockBytes: number;
+}
+
+/**
+ * Reads a part of a file in blocks of equal size. Only the last one can be smaller. Each is valid until
+ * the next one. Blocks the thread.
+ *
+ * @throws {AgentError} `FILE_UNREADABLE` if the file is shorter. Throws the errors of the file system.
+ */
+function* readBlocks({ path, startByte = 0, endByte, blockBytes }: BytesToRead): Generator<Buffer> {
+  const descriptor = openSync(path, 'r');
+  const memory = Buffer.allocUnsafeSlow(Math.min(blockBytes, endByte - startByte));
+  try {
+    for (let position = startByte; position < endByte;) {
+      const block = memory.subarray(0, endByte - position);
+      for (let filledBytes = 0; filledBytes < block.length;) {
+        const bytesRead = atPathSync(path, () =>
+          readSync(descriptor, block, filledBytes, block.length - filledBytes, position),
+        );
+        if (bytesRead === 0) {
+          throw new AgentError('FILE_UNREADABLE', `${path} has ${position} bytes, expected ${endByte}`);
+        }
+        filledBytes += bytesRead;
+        position += bytesRead;
+      }
+      yield block;
+    }
+  } finally {
+    closeSync(descriptor);
   }
 }

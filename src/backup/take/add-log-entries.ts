@@ -1,12 +1,12 @@
 import { rm } from 'node:fs/promises';
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
-import type { Membership } from '../../etcd/mvcc/membership.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { Membership } from '../../etcd/mvcc/buckets/membership.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import { scratchRoot } from '../../host/temporary-etcd/scratch.ts';
-import type { AddLog } from '../catalog/import-file.ts';
+import type { AddLog } from '../catalog/import-export/import-file.ts';
 import type { BackupContext, OnBackupProgress } from './backup-context.ts';
 import { readWalBeside, type WalBeside } from './wal-beside.ts';
 

@@ -1,4 +1,4 @@
-import type { HashAnswer } from '../../formats/member-agreement.ts';
+import type { HashAnswer } from '../../formats/cluster/member-agreement.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Comparison, ScopedHash } from './compare-hashes.ts';
 import { hashMember, type HashContext } from './hash-member.ts';

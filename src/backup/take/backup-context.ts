@@ -1,12 +1,12 @@
-import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import type { SnapshotHistory } from '../../formats/history.ts';
-import type { SnapshotManifest, SnapshotTrigger } from '../../formats/snapshot-manifest.ts';
+import type { SnapshotHistory } from '../../formats/cluster/history.ts';
+import type { SnapshotManifest, SnapshotTrigger } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { ApplyLog } from '../../host/temporary-etcd/apply-log.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import type { Verifier } from '../catalog/verifier.ts';
+import type { Verifier } from '../catalog/verify/verifier.ts';
 
 export interface BackupSettings {
   /** Name of this agent, used in snapshot IDs. */

@@ -1,12 +1,12 @@
 import type { Stats } from 'node:fs';
 import { lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { escapeControlCharacters } from '../../base/control-characters.ts';
-import { lookAt } from '../../base/directory-access.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import { AgentError, messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { readUpTo } from '../../base/files/input-file.ts';
-import { formatBytes } from '../../base/units.ts';
+import { escapeControlCharacters } from '../../base/text/control-characters.ts';
+import { formatBytes } from '../../base/text/units.ts';
 import {
   isIncludablePath,
   MAX_INCLUDE_PROBLEMS,
@@ -17,7 +17,7 @@ import {
   type IncludedFile,
   type IncludedFiles,
   type IncludeProblem,
-} from '../../formats/included-files.ts';
+} from '../../formats/snapshot/included-files.ts';
 import { parkedPathOf } from '../../host/supervisor/parked-manifest.ts';
 
 export type CollectedFiles = Pick<IncludedFiles, 'files' | 'problems'>;

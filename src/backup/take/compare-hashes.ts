@@ -1,6 +1,6 @@
-import type { MemberList } from '../../etcd/client/cluster.ts';
-import type { Disagreement, HashScope } from '../../formats/member-agreement.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { MemberList } from '../../etcd/client/grpc-calls/cluster.ts';
+import type { Disagreement, HashScope } from '../../formats/cluster/member-agreement.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 
 /** The hashes of at least two members for one scope. */
 export type Comparison = Omit<Disagreement, 'minority'>;

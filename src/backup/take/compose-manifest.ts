@@ -1,16 +1,16 @@
 import { randomBytes } from 'node:crypto';
-import type { Clock } from '../../base/clock.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
 import {
   MANIFEST_VERSION,
   type SnapshotManifest,
   type SnapshotTrigger,
   type SnapshotVerification,
-} from '../../formats/snapshot-manifest.ts';
-import type { SoundKeyspace } from '../catalog/check-structure.ts';
-import { verifiedFacts } from '../catalog/database-facts.ts';
-import { makeSnapshotId } from '../catalog/snapshot-id.ts';
-import { authRecords } from '../catalog/state-beside-keys.ts';
+} from '../../formats/snapshot/snapshot-manifest.ts';
+import { authRecords } from '../catalog/ranking/state-beside-keys.ts';
+import { makeSnapshotId } from '../catalog/storage/snapshot-id.ts';
+import type { SoundKeyspace } from '../catalog/verify/check-structure.ts';
+import { verifiedFacts } from '../catalog/verify/database-facts.ts';
 import type { BackupSettings } from './backup-context.ts';
 
 export interface TakenSnapshot {

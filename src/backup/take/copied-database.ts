@@ -1,4 +1,4 @@
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 
 export interface CopiedDatabase {
   readonly method: Extract<SnapshotManifest['method'], 'plain-copy' | 'offline-copy'>;

@@ -1,8 +1,8 @@
 import { rm } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
-import type { ErrorCode } from '../../base/error-codes.ts';
+import type { OnBytes } from '../../base/encodings/hash-file.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { copyFileDurably, type CopyOptions, type FileCopy } from '../../base/files/copy-file.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
 import { readMetaPages, sameMeta } from '../../etcd/bbolt/meta-pages.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import type { BackupContext } from './backup-context.ts';

@@ -1,13 +1,13 @@
 import { createHash, type Hash } from 'node:crypto';
 import { constants, fsyncSync, readSync, writeSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
-import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
-import { atPath, atPathSync } from '../../base/file-system-error.ts';
+import type { OnBytes } from '../../base/encodings/hash-file.ts';
+import { AgentError, withFileSystemCode } from '../../base/errors/agent-error.ts';
+import { atPath, atPathSync } from '../../base/errors/file-system-error.ts';
 import { tryReflink } from '../../base/files/copy-file.ts';
 import { allocateAligned, DirectWriter } from '../../base/files/direct-writer.ts';
 import { makePrivate } from '../../base/files/durable-file.ts';
 import { writeFully } from '../../base/files/write-fully.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
 import type { KeptState } from '../../etcd/bbolt/page-file.ts';
 

@@ -1,7 +1,7 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
-import type { HashAnswer, HashScope } from '../../formats/member-agreement.ts';
+import type { HashAnswer, HashScope } from '../../formats/cluster/member-agreement.ts';
 import type { BackupContext } from './backup-context.ts';
 import { comparableHash, hasScope, type ScopedHash } from './compare-hashes.ts';
 import { whilePinned } from './pinned-copy.ts';

@@ -1,12 +1,12 @@
-import { orTimeout } from '../../base/time-limit.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { orTimeout } from '../../base/time/time-limit.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
-import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { databaseFacts } from '../catalog/database-facts.ts';
-import { isInFuture } from '../catalog/dates.ts';
-import { canBeLatest, isVerified } from '../catalog/grade.ts';
-import { describeFacts } from '../catalog/state-beside-keys.ts';
+import type { KeyspaceFacts } from '../../etcd/mvcc/buckets/keyspace-facts.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { isInFuture } from '../catalog/ranking/dates.ts';
+import { describeFacts } from '../catalog/ranking/state-beside-keys.ts';
+import { databaseFacts } from '../catalog/verify/database-facts.ts';
+import { canBeLatest, isVerified } from '../catalog/verify/grade.ts';
 import type { BackupContext } from './backup-context.ts';
 import { collectFiles, hasAllFiles } from './collect-files.ts';
 

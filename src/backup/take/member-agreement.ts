@@ -1,14 +1,14 @@
-import { asAgentError } from '../../base/agent-error.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { repeat } from '../../base/repeat.ts';
-import { LATE, unlessLate, withinTime } from '../../base/within-time.ts';
-import type { MemberList } from '../../etcd/client/cluster.ts';
-import type { Disagreement } from '../../formats/member-agreement.ts';
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { CONFIRMED, contradictionOf, withContradiction } from '../../formats/snapshot-dispute.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { canBeLatest, withVerification } from '../catalog/grade.ts';
-import { isReceived } from '../catalog/ranking.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import { repeat } from '../../base/tasks/repeat.ts';
+import { LATE, unlessLate, withinTime } from '../../base/time/within-time.ts';
+import type { MemberList } from '../../etcd/client/grpc-calls/cluster.ts';
+import type { Disagreement } from '../../formats/cluster/member-agreement.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
+import { CONFIRMED, contradictionOf, withContradiction } from '../../formats/snapshot/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { isReceived } from '../catalog/ranking/ranking.ts';
+import { canBeLatest, withVerification } from '../catalog/verify/grade.ts';
 import { answerTimeoutMs, askMembers, type Peers } from './ask-members.ts';
 import type { BackupContext, SnapshotJudge } from './backup-context.ts';
 import {

@@ -1,11 +1,11 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
+import type { OnBytes } from '../../base/encodings/hash-file.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { runInThread, type ThreadJob, type ThreadProgram } from '../../base/threads/run-in-thread.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { decodeMetaPages, type MetaPages } from '../../etcd/bbolt/meta-pages.ts';
 import type { KeptState } from '../../etcd/bbolt/page-file.ts';
-import type { SnapshotChunk } from '../../etcd/client/snapshot-chunk.ts';
-import type { SnapshotStream } from '../../etcd/client/snapshot-stream.ts';
+import type { SnapshotChunk } from '../../etcd/client/grpc-calls/snapshot-chunk.ts';
+import type { SnapshotStream } from '../../etcd/client/grpc-calls/snapshot-stream.ts';
 import {
   cloneState,
   type FileToHash,

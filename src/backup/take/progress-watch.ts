@@ -1,6 +1,6 @@
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { formatDuration } from '../../base/units.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import { formatDuration } from '../../base/text/units.ts';
+import type { Clock } from '../../base/time/clock.ts';
 
 export interface WatchSettings {
   /** The work is cancelled after this time without progress. The total time has no limit. */

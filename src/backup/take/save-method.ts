@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
-import { messageOf } from '../../base/agent-error.ts';
-import { formatBytes } from '../../base/units.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { formatBytes } from '../../base/text/units.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
 import { MIN_PINNED_BYTES } from './pinned-copy.ts';
 

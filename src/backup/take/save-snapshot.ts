@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
 import { databaseOf } from '../../etcd/data-directory/paths.ts';
-import type { SnapshotManifest, SnapshotTrigger } from '../../formats/snapshot-manifest.ts';
-import { TRAILER_BYTES } from '../catalog/trailer-hash.ts';
+import type { SnapshotManifest, SnapshotTrigger } from '../../formats/snapshot/snapshot-manifest.ts';
+import { TRAILER_BYTES } from '../catalog/verify/trailer-hash.ts';
 import type { BackupContext, OnBackupProgress, SnapshotRequest } from './backup-context.ts';
 import { copyPinned } from './pinned-copy.ts';
 import { keepDraft, orDiscard, publishSnapshot, type WrittenFile } from './publish-snapshot.ts';

@@ -1,12 +1,12 @@
 import { open, rm, type FileHandle } from 'node:fs/promises';
-import { AgentError, withFileSystemCode } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { atPath } from '../../base/file-system-error.ts';
+import type { OnBytes } from '../../base/encodings/hash-file.ts';
+import { AgentError, withFileSystemCode } from '../../base/errors/agent-error.ts';
+import { atPath } from '../../base/errors/file-system-error.ts';
 import { OverlappedWriter } from '../../base/files/overlapped-writer.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
-import { trailerText } from '../../base/messages/hash-mismatch.ts';
-import type { SnapshotStream } from '../../etcd/client/snapshot-stream.ts';
-import { TRAILER_BYTES, TrailerHash, type TrailerCheck } from '../catalog/trailer-hash.ts';
+import { trailerText } from '../../base/text/hash-mismatch.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { SnapshotStream } from '../../etcd/client/grpc-calls/snapshot-stream.ts';
+import { TRAILER_BYTES, TrailerHash, type TrailerCheck } from '../catalog/verify/trailer-hash.ts';
 import { whileProgressing } from './progress-watch.ts';
 
 export interface SaveStreamOptions {

@@ -1,8 +1,8 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { walDirOf } from '../../etcd/data-directory/paths.ts';
-import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
-import { readWal, type WalFacts } from '../../etcd/wal/read-wal.ts';
-import type { LogIdentity } from '../../etcd/wal/record-data.ts';
+import { readLogIdentity } from '../../etcd/wal/read/read-identity.ts';
+import { readWal, type WalFacts } from '../../etcd/wal/read/read-wal.ts';
+import type { LogIdentity } from '../../etcd/wal/records/record-data.ts';
 import type { BackupSettings } from './backup-context.ts';
 
 /** The readable facts from the WAL of a copied database. */

@@ -1,5 +1,5 @@
 import { readdir } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { snapDirOf } from '../../etcd/data-directory/paths.ts';
 import type { BackupContext } from './backup-context.ts';
 

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { copyFile, open, rm, type FileHandle } from 'node:fs/promises';
-import { AgentError, messageOf, systemCodeOf, withFileSystemCode } from '../agent-error.ts';
-import { atPath } from '../file-system-error.ts';
-import { hashFile, type OnBytes } from '../hash-file.ts';
+import { hashFile, type OnBytes } from '../encodings/hash-file.ts';
+import { AgentError, messageOf, systemCodeOf, withFileSystemCode } from '../errors/agent-error.ts';
+import { atPath } from '../errors/file-system-error.ts';
 import { runInThread, type ThreadProgram } from '../threads/run-in-thread.ts';
 import { shrunkSource, type ThreadCopy } from './copy-in-thread.ts';
 import { makePrivate } from './durable-file.ts';

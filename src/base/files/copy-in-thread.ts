@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { closeSync, constants, fdatasync, openSync, readSync, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { AgentError } from '../agent-error.ts';
-import { atPath, atPathSync } from '../file-system-error.ts';
-import type { OnBytes } from '../hash-file.ts';
+import type { OnBytes } from '../encodings/hash-file.ts';
+import { AgentError } from '../errors/agent-error.ts';
+import { atPath, atPathSync } from '../errors/file-system-error.ts';
 import type { RunJob } from '../threads/serve-thread-job.ts';
 import { LARGE_SYNC_STEP_BYTES } from './write-fully.ts';
 

@@ -1,5 +1,5 @@
 import { closeSync, constants, fdatasyncSync, openSync, writeSync } from 'node:fs';
-import { systemCodeOf } from '../agent-error.ts';
+import { systemCodeOf } from '../errors/agent-error.ts';
 import { SYNC_STEP_BYTES } from './write-fully.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { lstat, mkdir, open, readdir, rename, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { systemCodeOf } from '../agent-error.ts';
+import { systemCodeOf } from '../errors/agent-error.ts';
 import { syncDirectory } from './durable-file.ts';
 import { ifPresent } from './if-present.ts';
 

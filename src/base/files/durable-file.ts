@@ -1,8 +1,8 @@
 import { open, readFile, rename, rm, unlink, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
-import { AgentError, systemCodeOf } from '../agent-error.ts';
-import { atPath } from '../file-system-error.ts';
+import { AgentError, systemCodeOf } from '../errors/agent-error.ts';
+import { atPath } from '../errors/file-system-error.ts';
 import { ifPresent } from './if-present.ts';
 import { removeTree } from './private-directory.ts';
 

@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { systemCodeOf } from '../agent-error.ts';
+import { systemCodeOf } from '../errors/agent-error.ts';
 
 /** Waits for work on a path that can be missing. Returns `undefined` if it is missing (ENOENT). Throws all other errors. */
 export async function ifPresent<T>(work: Promise<T>): Promise<T | undefined> {

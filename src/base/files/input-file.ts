@@ -1,5 +1,5 @@
 import { open } from 'node:fs/promises';
-import { formatBytes } from '../units.ts';
+import { formatBytes } from '../text/units.ts';
 
 // Files that people write or name. It can be the wrong file, so each kind has a limit. docs/cli.md lists them.
 

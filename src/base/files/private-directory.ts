@@ -2,7 +2,7 @@ import { constants } from 'node:fs';
 import { lstat, open, rm, stat, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
-import { AgentError, systemCodeOf } from '../agent-error.ts';
+import { AgentError, systemCodeOf } from '../errors/agent-error.ts';
 import { ifPresent } from './if-present.ts';
 
 const REMOVE_TIMEOUT_MS = 10 * 60_000;
@@ -71,7 +71,7 @@ export async function removeTree(path: string): Promise<void> {
   }
   const options = { signal: new AbortController().signal, timeoutMs: REMOVE_TIMEOUT_MS };
   // Most commands of the user never start a program.
-  const { runCheckedCommand } = await import('../run-command.ts');
+  const { runCheckedCommand } = await import('../processes/run-command.ts');
   await runCheckedCommand('rm', ['-rf', '--', path], options);
 }
 

@@ -1,9 +1,14 @@
 import { link, rm } from 'node:fs/promises';
-import { AgentError, messageOf, systemCodeOf } from '../agent-error.ts';
-import { atPath } from '../file-system-error.ts';
-import { shellWord } from '../shell-word.ts';
-import { parseStoredJson, type Schema, type StoredText, type UnusableText } from '../stored-json.ts';
-import { formatBytes } from '../units.ts';
+import {
+  parseStoredJson,
+  type Schema,
+  type StoredText,
+  type UnusableText,
+} from '../encodings/stored-json.ts';
+import { AgentError, messageOf, systemCodeOf } from '../errors/agent-error.ts';
+import { atPath } from '../errors/file-system-error.ts';
+import { shellWord } from '../text/shell-word.ts';
+import { formatBytes } from '../text/units.ts';
 import { renameDurably } from './durable-file.ts';
 import { sizeOf } from './if-present.ts';
 import { readUpTo, withoutByteOrderMark } from './input-file.ts';

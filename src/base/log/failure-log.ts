@@ -1,4 +1,4 @@
-import { messageOf } from '../agent-error.ts';
+import { messageOf } from '../errors/agent-error.ts';
 import type { Log } from './log.ts';
 
 /** Logs a lasting failure of repeated work once, because a line for each attempt fills the log. */

@@ -1,5 +1,5 @@
-import { AgentError, messageOf, systemCodeOf } from '../agent-error.ts';
-import type { ErrorCode } from '../error-codes.ts';
+import { AgentError, messageOf, systemCodeOf } from '../errors/agent-error.ts';
+import type { ErrorCode } from '../errors/error-codes.ts';
 
 /** An error as plain values, because classes are lost between threads. */
 export interface PackedError {

@@ -1,10 +1,10 @@
 import { Worker, type MessagePort } from 'node:worker_threads';
-import { AgentError, messageOf } from '../agent-error.ts';
-import { systemClock } from '../clock.ts';
-import { countBlockedThread } from '../directory-access.ts';
-import type { OnBytes } from '../hash-file.ts';
-import { limitGarbage } from '../limit-garbage.ts';
-import { LATE, unlessLate } from '../within-time.ts';
+import { countBlockedThread } from '../disks/directory-access.ts';
+import type { OnBytes } from '../encodings/hash-file.ts';
+import { AgentError, messageOf } from '../errors/agent-error.ts';
+import { limitGarbage } from '../tasks/limit-garbage.ts';
+import { systemClock } from '../time/clock.ts';
+import { LATE, unlessLate } from '../time/within-time.ts';
 import { keepIdleThread, takeIdleThread } from './idle-threads.ts';
 import { unpackError, type PackedError } from './packed-error.ts';
 

@@ -1,7 +1,7 @@
 import { setPriority } from 'node:os';
 import { parentPort, workerData } from 'node:worker_threads';
-import type { OnBytes } from '../hash-file.ts';
-import { limitGarbage } from '../limit-garbage.ts';
+import type { OnBytes } from '../encodings/hash-file.ts';
+import { limitGarbage } from '../tasks/limit-garbage.ts';
 import { packError } from './packed-error.ts';
 import type { ThreadJob, ThreadMessage } from './run-in-thread.ts';
 

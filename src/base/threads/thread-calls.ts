@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { limitGarbage } from '../limit-garbage.ts';
+import { limitGarbage } from '../tasks/limit-garbage.ts';
 import { packError, unpackError, type PackedError } from './packed-error.ts';
 
 // The start of a thread takes longer than hundreds of small calls. So one job can answer many of them.

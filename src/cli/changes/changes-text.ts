@@ -1,8 +1,8 @@
-import { momentText } from '../../base/moment-text.ts';
-import { formatCount, formatCounted, formatDuration } from '../../base/units.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import { formatCount, formatCounted, formatDuration } from '../../base/text/units.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
-import type { ChangesResult, HistoryGap } from '../../formats/changes.ts';
-import { keyFields } from '../snapshot/key-document.ts';
+import type { ChangesResult, HistoryGap } from '../../formats/log/changes.ts';
+import { keyFields } from '../snapshot/choose/key-document.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { verbatim } from '../terminal/printable.ts';
 import { formatTable, indent } from '../terminal/table.ts';

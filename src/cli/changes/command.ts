@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
-import { AgentError } from '../../base/agent-error.ts';
-import { keyOfText } from '../../etcd/mvcc/key-text.ts';
-import { MAX_KEY_BYTES, MAX_PREFIXES } from '../../formats/changes.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { keyOfText } from '../../etcd/mvcc/changes/key-text.ts';
+import { MAX_KEY_BYTES, MAX_PREFIXES } from '../../formats/log/changes.ts';
 import type { RunInSession } from '../session.ts';
 import {
   KIND_OPTION,
   namespaceOption,
   objectQueryOf,
   type ObjectOptions,
-} from '../snapshot/object-options.ts';
+} from '../snapshot/choose/object-options.ts';
 import { givenMomentMs } from '../terminal/given-moment.ts';
 import { wholeNumber } from '../terminal/option-values.ts';
 import type { ChangesInput } from './list-changes.ts';

@@ -1,5 +1,5 @@
 import type { TimeRange } from '../../backup/pieces/coverage.ts';
-import type { KeyChange } from '../../formats/changes.ts';
+import type { KeyChange } from '../../formats/log/changes.ts';
 import { BurstFinder, type Burst } from './find-bursts.ts';
 
 // Counts changes by time and by prefix. Pure. Keys are Latin-1 text.

@@ -1,4 +1,4 @@
-import type { KeyChange } from '../../formats/changes.ts';
+import type { KeyChange } from '../../formats/log/changes.ts';
 import { commonPrefix, LARGE_KEYS } from './find-deletions.ts';
 
 // Finds the times at which one prefix got far more puts than usual. Pure.

@@ -1,6 +1,6 @@
 import { parseObjectKey, PATHS, type ObjectKey } from '../../etcd/kubernetes/object-key.ts';
-import { KeyTable, type KeyBytes } from '../../etcd/mvcc/key-table.ts';
-import type { KeyChange } from '../../formats/changes.ts';
+import { KeyTable, type KeyBytes } from '../../etcd/mvcc/changes/key-table.ts';
+import type { KeyChange } from '../../formats/log/changes.ts';
 
 // Finds the largest deletions in a stream of changes. Pure. Keys are Latin-1 text.
 

@@ -1,4 +1,4 @@
-import type { KeyChange } from '../../formats/changes.ts';
+import type { KeyChange } from '../../formats/log/changes.ts';
 
 const FIRST_KEYS = 3;
 

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import { belongsTo, DEFAULT_PREFIX, parseObjectKey, PATHS } from '../../etcd/kubernetes/object-key.ts';
 import { isCalled } from '../../etcd/kubernetes/resources.ts';
-import { changeRecord, type ChangeRecord, type ChangesResult } from '../../formats/changes.ts';
+import { changeRecord, type ChangeRecord, type ChangesResult } from '../../formats/log/changes.ts';
 import { callAgent } from '../control-client.ts';
 import { READER_GONE_EXIT_STATUS } from '../exit-status.ts';
 import type { Session } from '../session.ts';
-import type { ObjectQuery } from '../snapshot/object-options.ts';
+import type { ObjectQuery } from '../snapshot/choose/object-options.ts';
 import { paintFor } from '../terminal/colour.ts';
 import { printableLines } from '../terminal/printable.ts';
 import {

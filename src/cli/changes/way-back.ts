@@ -1,8 +1,8 @@
 import { DEFAULT_PREFIX, parseObjectKey } from '../../etcd/kubernetes/object-key.ts';
 import { shownName } from '../../etcd/kubernetes/resources.ts';
-import type { ChangesResult } from '../../formats/changes.ts';
-import { commandText } from '../../formats/next-command.ts';
-import { SAVE_COMMAND } from '../../health/advice/commands.ts';
+import type { ChangesResult } from '../../formats/log/changes.ts';
+import { commandText } from '../../formats/status/next-command.ts';
+import { SAVE_COMMAND } from '../../health/advice/commands/commands.ts';
 import type { Burst } from './find-bursts.ts';
 import type { DeletionRun } from './find-deletions.ts';
 

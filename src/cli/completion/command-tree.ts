@@ -1,5 +1,5 @@
 import type { Command, Help, Option } from 'commander';
-import type { IdKind } from '../../formats/control.ts';
+import type { IdKind } from '../../formats/methods/control.ts';
 import { examplesOf, type Example } from '../examples.ts';
 
 export interface OptionWord {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { idKind, type IdKind } from '../../formats/control.ts';
+import { idKind, type IdKind } from '../../formats/methods/control.ts';
 import { completionsOf } from '../ids/match-id.ts';
 import { Session, type RunInSession } from '../session.ts';
 

@@ -1,4 +1,4 @@
-import type { IdKind } from '../../formats/control.ts';
+import type { IdKind } from '../../formats/methods/control.ts';
 import { flattenTree, idKindOf, isFileName, type CommandWord, type OptionWord } from './command-tree.ts';
 
 /** The kind of a value: one of several words, an ID that the agent knows, a file name, or unknown to the shell. */

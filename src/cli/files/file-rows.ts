@@ -1,5 +1,5 @@
-import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { formatAge } from '../../base/age.ts';
+import { AgentError, messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
+import { formatAge } from '../../base/text/age.ts';
 import type { FoundFiles } from './find-files.ts';
 import { losesEncryption, type StoredFile } from './place-files.ts';
 

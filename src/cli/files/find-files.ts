@@ -1,27 +1,27 @@
 import { dirname } from 'node:path';
-import { SnapshotDirectoryReader } from '../../backup/catalog/snapshot-directory.ts';
+import { SnapshotDirectoryReader } from '../../backup/catalog/storage/snapshot-directory.ts';
+import type { OffsiteCopy } from '../../backup/offsite/store/offsite-copy.ts';
 import {
   chooseCopy,
   findLatestCopy,
   findNewerUnusable,
   listedCopy,
-} from '../../backup/offsite/choose-copy.ts';
+} from '../../backup/offsite/stored-copies/choose-copy.ts';
 import {
   isUsable,
   listCopies,
   listCopiesForLatest,
   listCopyIds,
   type OffsiteCopies,
-} from '../../backup/offsite/list-copies.ts';
-import type { OffsiteCopy } from '../../backup/offsite/offsite-copy.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
+} from '../../backup/offsite/stored-copies/list-copies.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
 import { openPageFile } from '../../etcd/bbolt/page-file.ts';
 import { readKubeadmConfig } from '../../etcd/kubernetes/kubeadm-config.ts';
-import { contentOf, type IncludedFiles } from '../../formats/included-files.ts';
+import { contentOf, type IncludedFiles } from '../../formats/snapshot/included-files.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import { downloadFiles, downloadSnapshot, withKit, type KitOptions, type OpenKit } from '../kit/open-kit.ts';
 import type { Session } from '../session.ts';
-import { findSnapshot } from '../snapshot/find-snapshot.ts';
+import { findSnapshot } from '../snapshot/choose/find-snapshot.ts';
 import { kubeadmConfigPath, type StoredFile } from './place-files.ts';
 
 export interface SourceOptions extends KitOptions {

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { link, lstat, mkdir, open, readdir, readlink, rm, symlink, type FileHandle } from 'node:fs/promises';
 import { basename, dirname, resolve } from 'node:path';
-import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError, systemCodeOf } from '../../base/errors/agent-error.ts';
 import { PARTIAL_SUFFIX, syncDirectory } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 

@@ -1,4 +1,4 @@
-import { formatBytes } from '../../base/units.ts';
+import { formatBytes } from '../../base/text/units.ts';
 import type { Session } from '../session.ts';
 import { formatTable, indent } from '../terminal/table.ts';
 import { fileWarnings, headingOf, problemOf, rowOf, type FileRow } from './file-rows.ts';

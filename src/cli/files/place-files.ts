@@ -1,7 +1,7 @@
 import { basename, dirname, join } from 'node:path';
-import { parseKubernetesFile } from '../../host/config/etcd-config-file.ts';
-import { isAddedPod, ownPathsOf } from '../../host/discovery/added-pods.ts';
-import { podOf, type PodManifest } from '../../host/discovery/pod-manifest.ts';
+import { parseKubernetesFile } from '../../host/config/of-etcd/etcd-config-file.ts';
+import { isAddedPod, ownPathsOf } from '../../host/discovery/pods/added-pods.ts';
+import { podOf, type PodManifest } from '../../host/discovery/pods/pod-manifest.ts';
 
 export interface StoredFile {
   readonly path: string;

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { asAgentError } from '../../base/agent-error.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
 import { namesIn, pathExists } from '../../base/files/directories.ts';
 import { callAgent } from '../control-client.ts';
 

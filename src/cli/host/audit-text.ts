@@ -1,7 +1,7 @@
-import { formatBytes, formatCount } from '../../base/units.ts';
-import { parseAuditEvent, type AuditEvent, type AuditRecord } from '../../formats/audit-record.ts';
-import { shownHash } from '../../base/shown-hash.ts';
-import type { TakeoverOrder } from '../../formats/restore-journal.ts';
+import { shownHash } from '../../base/text/shown-hash.ts';
+import { formatBytes, formatCount } from '../../base/text/units.ts';
+import { parseAuditEvent, type AuditEvent, type AuditRecord } from '../../formats/host/audit-record.ts';
+import type { TakeoverOrder } from '../../formats/recovery/journal.ts';
 import { lineWithText } from '../terminal/table.ts';
 import { formatTime } from '../terminal/times.ts';
 

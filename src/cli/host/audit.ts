@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { formatCount } from '../../base/units.ts';
-import type { AuditRecord, AuditHead } from '../../formats/audit-record.ts';
-import { sha256Hex } from '../../formats/identifiers.ts';
+import { AgentError, messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
+import { formatCount } from '../../base/text/units.ts';
+import { sha256Hex } from '../../formats/fields/identifiers.ts';
+import type { AuditRecord, AuditHead } from '../../formats/host/audit-record.ts';
 import { findAuditFiles } from '../../host/audit/audit-files.ts';
 import { ChainCheck } from '../../host/audit/chain-check.ts';
 import { readAudit, readAuditHead } from '../../host/audit/read-audit.ts';

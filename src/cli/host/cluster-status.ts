@@ -1,9 +1,9 @@
 import { levelOf, rankProblems } from '../../agent/page/level.ts';
-import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
-import { BY_HAND_TEXT } from '../../health/advice/commands.ts';
-import { proofText } from '../../health/advice/proof-problems.ts';
-import { describeHosts, type HostDescription } from '../../health/assessment/describe-cluster.ts';
-import { fillTimeline } from '../../health/assessment/timeline.ts';
+import type { ClusterStatus, HostSummary } from '../../formats/status/cluster-status.ts';
+import { BY_HAND_TEXT } from '../../health/advice/commands/commands.ts';
+import { proofText } from '../../health/advice/problems/proof-problems.ts';
+import { describeHosts, type HostDescription } from '../../health/assessment/overview/describe-cluster.ts';
+import { fillTimeline } from '../../health/assessment/overview/timeline.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { formatTable, indent } from '../terminal/table.ts';

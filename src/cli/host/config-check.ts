@@ -1,9 +1,9 @@
-import { shownRecipient } from '../../backup/offsite/copy-recipients.ts';
+import { shownRecipient } from '../../backup/offsite/store/copy-recipients.ts';
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
-import { locationOf } from '../../backup/stores/remote-settings.ts';
-import { uncheckedSettings } from '../../host/config/command-checks.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import { readEtcdFile } from '../../host/config/read-etcd-file.ts';
+import { locationOf } from '../../backup/stores/remote/remote-settings.ts';
+import { uncheckedSettings } from '../../host/config/load/command-checks.ts';
+import { readEtcdFile } from '../../host/config/of-etcd/read-etcd-file.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import type { Session } from '../session.ts';
 import { formatFields, indent, type Field } from '../terminal/table.ts';
 

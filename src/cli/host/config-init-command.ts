@@ -1,10 +1,10 @@
 import { Option, type Command } from 'commander';
 import { chmod, chown, mkdir } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
-import { idOfGroup } from '../../host/discovery/user-names.ts';
+import { idOfGroup } from '../../host/discovery/programs/user-names.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import { verbatim } from '../terminal/printable.ts';

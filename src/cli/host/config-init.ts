@@ -1,23 +1,23 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { runCommand } from '../../base/run-command.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { runCommand } from '../../base/processes/run-command.ts';
 import { connectEtcd } from '../../etcd/client/client.ts';
 import { readMembers } from '../../etcd/client/cluster-reads.ts';
-import type { ConfigDraft } from '../../host/config/config-draft.ts';
-import { defaultSnapshotDirectory } from '../../host/config/config-schema.ts';
-import { draftText } from '../../host/config/draft-text.ts';
-import { parseEtcdConfigFile } from '../../host/config/etcd-config-file.ts';
-import { parseConfig } from '../../host/config/load-config.ts';
-import { readControlPlaneNode } from '../../host/discovery/control-plane-node.ts';
+import type { ConfigDraft } from '../../host/config/draft/config-draft.ts';
+import { draftText } from '../../host/config/draft/draft-text.ts';
+import { parseConfig } from '../../host/config/load/load-config.ts';
+import { parseEtcdConfigFile } from '../../host/config/of-etcd/etcd-config-file.ts';
+import { defaultSnapshotDirectory } from '../../host/config/sections/config-schema.ts';
 import {
   draftConfig,
   otherMembers,
   type DraftContext,
   type Member,
-} from '../../host/discovery/draft-config.ts';
-import { readServerCertificate } from '../../host/discovery/draft-tls.ts';
-import type { DiscoveryOptions, EtcdTarget, FoundEtcd } from '../../host/discovery/find-etcd.ts';
-import { readDiskFacts } from '../../host/discovery/read-disk-facts.ts';
-import { readStoredMembers } from '../../host/discovery/stored-members.ts';
+} from '../../host/discovery/draft-config/draft-config.ts';
+import { readServerCertificate } from '../../host/discovery/draft-config/draft-tls.ts';
+import { readDiskFacts } from '../../host/discovery/draft-config/read-disk-facts.ts';
+import type { DiscoveryOptions, EtcdTarget, FoundEtcd } from '../../host/discovery/member/find-etcd.ts';
+import { readStoredMembers } from '../../host/discovery/member/stored-members.ts';
+import { readControlPlaneNode } from '../../host/discovery/pods/control-plane-node.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 import { prefixOf } from '../../host/install/npm-package.ts';
 import { membersInContainers } from '../../host/supervisor-kinds/container/find-container.ts';

@@ -1,4 +1,4 @@
-import { instanceOf } from '../../host/discovery/unit-instance.ts';
+import { instanceOf } from '../../host/discovery/systemd/unit-instance.ts';
 
 /**
  * Returns the path of a new configuration file. The agent of the instance lifeboat@a.service reads

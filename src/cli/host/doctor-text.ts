@@ -1,5 +1,10 @@
-import type { CheckStatus, DoctorCheck, DoctorReport, HostReport } from '../../formats/doctor-report.ts';
-import { clusterAtRisk, riskText } from '../../health/assessment/writes-at-risk.ts';
+import type {
+  CheckStatus,
+  DoctorCheck,
+  DoctorReport,
+  HostReport,
+} from '../../formats/status/doctor-report.ts';
+import { clusterAtRisk, riskText } from '../../health/assessment/protection/writes-at-risk.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
 import { indent } from '../terminal/table.ts';

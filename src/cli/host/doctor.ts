@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import type { LookWithoutAgent } from '../../agent/status/examine-without-agent.ts';
-import { asAgentError, type AgentError } from '../../base/agent-error.ts';
-import { shellWord } from '../../base/shell-word.ts';
-import { reportOf, type DoctorReport, type HostReport } from '../../formats/doctor-report.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import { takeEnvironment } from '../../host/config/environment.ts';
+import { asAgentError, type AgentError } from '../../base/errors/agent-error.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { reportOf, type DoctorReport, type HostReport } from '../../formats/status/doctor-report.ts';
+import { takeEnvironment } from '../../host/config/load/environment.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
 import { doctorText, verboseDoctorText } from './doctor-text.ts';

@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { ControlResult } from '../../formats/control.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
 import type { Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { confirmChange, type Consequences } from '../terminal/confirm.ts';

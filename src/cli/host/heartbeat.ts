@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { UrlToCall } from '../../backup/stores/call-url.ts';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import type { UrlToCall } from '../../backup/stores/s3/call-url.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { MAX_SECRET_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { runInThread } from '../../base/threads/run-in-thread.ts';
-import { withinTime } from '../../base/within-time.ts';
-import { whyNoHeartbeat } from '../../health/advice/why-no-heartbeat.ts';
-import { readProxyVariables } from '../../host/config/proxy-variables.ts';
+import { withinTime } from '../../base/time/within-time.ts';
+import { whyNoHeartbeat } from '../../health/advice/problems/why-no-heartbeat.ts';
+import { readProxyVariables } from '../../host/config/load/proxy-variables.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { indent } from '../terminal/table.ts';
 

@@ -1,5 +1,5 @@
-import { withoutFinalSlashes } from '../../base/final-slashes.ts';
-import type { InstalledRecord } from '../../formats/installed-record.ts';
+import { withoutFinalSlashes } from '../../base/text/final-slashes.ts';
+import type { InstalledRecord } from '../../formats/host/installed-record.ts';
 import { checkInstall, carryOutInstall, type AgentOutcome } from '../../host/install/install.ts';
 import { planInstall, type InstallPlan } from '../../host/install/plan-install.ts';
 import { readDistribution } from '../../host/install/read-distribution.ts';

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { NO_LOG } from '../../base/log/log.ts';
-import type { AgentStatus, ControlResult, JoinResult } from '../../formats/control.ts';
-import type { JoinDecision, JoinPlan } from '../../formats/membership.ts';
-import { NEW_CLUSTER_COMMAND, STATUS_COMMAND } from '../../health/advice/commands.ts';
+import type { AgentStatus, ControlResult, JoinResult } from '../../formats/methods/control.ts';
+import type { JoinDecision, JoinPlan } from '../../formats/recovery/membership.ts';
+import { NEW_CLUSTER_COMMAND, STATUS_COMMAND } from '../../health/advice/commands/commands.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';

@@ -1,4 +1,4 @@
-import type { StatusProblem, RepairStep } from '../../formats/problem.ts';
+import type { StatusProblem, RepairStep } from '../../formats/status/problem.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { indent } from '../terminal/table.ts';
 

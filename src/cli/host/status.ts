@@ -1,20 +1,25 @@
 import type { Command } from 'commander';
-import { FUTURE_DATES_HINT, futureDatesText } from '../../backup/catalog/dates.ts';
-import { unusableSnapshotsText } from '../../backup/catalog/unusable-snapshots.ts';
-import { formatAge } from '../../base/age.ts';
-import { messageOf } from '../../base/agent-error.ts';
-import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
-import { noAnswerText } from '../../base/within-time.ts';
+import { FUTURE_DATES_HINT, futureDatesText } from '../../backup/catalog/ranking/dates.ts';
+import { unusableSnapshotsText } from '../../backup/catalog/storage/unusable-snapshots.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { formatAge } from '../../base/text/age.ts';
+import { formatBytes, formatCount, formatDuration } from '../../base/text/units.ts';
+import { noAnswerText } from '../../base/time/within-time.ts';
 import { memberDirOf } from '../../etcd/data-directory/paths.ts';
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import type { AgentStatus } from '../../formats/control.ts';
-import type { RecoveryVerdict } from '../../formats/log-status.ts';
-import { BY_HAND_TEXT, STATUS_COMMAND } from '../../health/advice/commands.ts';
-import { isAboutLostData } from '../../health/advice/describe-fence.ts';
-import { snapshotAheadText, type SnapshotAhead } from '../../health/advice/find-snapshot-ahead.ts';
-import { coveredText, rangeText, timeGapsOf, timeRangesOf } from '../../health/assessment/covered-text.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
-import { riskText } from '../../health/assessment/writes-at-risk.ts';
+import type { RecoveryVerdict } from '../../formats/log/log-status.ts';
+import type { AgentStatus } from '../../formats/methods/control.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
+import { snapshotAheadText, type SnapshotAhead } from '../../health/advice/actions/find-snapshot-ahead.ts';
+import { BY_HAND_TEXT, STATUS_COMMAND } from '../../health/advice/commands/commands.ts';
+import { isAboutLostData } from '../../health/advice/stopped-etcd/describe-fence.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
+import {
+  coveredText,
+  rangeText,
+  timeGapsOf,
+  timeRangesOf,
+} from '../../health/assessment/protection/covered-text.ts';
+import { riskText } from '../../health/assessment/protection/writes-at-risk.ts';
 import { shortIdOf } from '../ids/match-id.ts';
 import { operationBlock } from '../restore/operation-block.ts';
 import type { RunInSession, Session } from '../session.ts';

@@ -1,7 +1,7 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { IdKind } from '../../formats/control.ts';
-import { operationId } from '../../formats/identifiers.ts';
-import { isSnapshotId } from '../../formats/snapshot-manifest.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { operationId } from '../../formats/fields/identifiers.ts';
+import type { IdKind } from '../../formats/methods/control.ts';
+import { isSnapshotId } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { Session } from '../session.ts';
 import { FEWEST_CHARACTERS, matchingIds } from './match-id.ts';
 

@@ -3,19 +3,19 @@ import {
   findLatestCopy,
   findNewerUnusable,
   listedCopy,
-} from '../../backup/offsite/choose-copy.ts';
+} from '../../backup/offsite/stored-copies/choose-copy.ts';
 import {
   isTrusted,
   isUsable,
   listCopiesForLatest,
   type OffsiteCopies,
-} from '../../backup/offsite/list-copies.ts';
-import { formatAge } from '../../base/age.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { momentText } from '../../base/moment-text.ts';
-import { formatCount, formatCounted } from '../../base/units.ts';
+} from '../../backup/offsite/stored-copies/list-copies.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import { formatAge } from '../../base/text/age.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import { formatCount, formatCounted } from '../../base/text/units.ts';
 import type { CopyManifest } from '../../formats/offsite/copy-manifest.ts';
-import type { Kit } from '../../host/config/parse-kit.ts';
+import type { Kit } from '../../host/config/offsite/parse-kit.ts';
 import type { Session } from '../session.ts';
 import { formatFields, indent, type Field } from '../terminal/table.ts';
 import { checkLogAfter, type CheckedLog } from './check-log.ts';

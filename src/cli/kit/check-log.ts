@@ -1,18 +1,18 @@
-import { baseIndexOf, logStartOf } from '../../backup/catalog/base-index.ts';
-import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log.ts';
-import { windowFor, type StoredWindow } from '../../backup/offsite/stored-window.ts';
 import {
   continuationOf,
   holeText,
   withinReadLimit,
   type Continuation,
 } from '../../backup/archive/find-hole.ts';
+import { baseIndexOf, logStartOf } from '../../backup/catalog/ranking/base-index.ts';
 import { chainsOf } from '../../backup/histories/group-files.ts';
+import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log/stored-log.ts';
+import { windowFor, type StoredWindow } from '../../backup/offsite/stored-log/stored-window.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { isUnread, readChain } from '../../backup/pieces/read-chain.ts';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { OpenKit } from './open-kit.ts';
 
 /** What the log in the store adds to the newest copy. */

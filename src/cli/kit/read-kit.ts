@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
-import { parseKit, type Kit } from '../../host/config/parse-kit.ts';
+import { parseKit, type Kit } from '../../host/config/offsite/parse-kit.ts';
 import type { Session } from '../session.ts';
 
 /**

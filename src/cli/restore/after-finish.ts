@@ -1,6 +1,6 @@
-import { commandText, parseCommand } from '../../formats/next-command.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
-import type { StatusProblem } from '../../formats/problem.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import { commandText, parseCommand } from '../../formats/status/next-command.ts';
+import type { StatusProblem } from '../../formats/status/problem.ts';
 import type { Session } from '../session.ts';
 import type { ShownOperation } from './operation-text.ts';
 

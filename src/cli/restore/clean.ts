@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { AgentError } from '../../base/agent-error.ts';
-import { formatAge } from '../../base/age.ts';
-import { formatBytes, formatDuration } from '../../base/units.ts';
-import type { ControlResult } from '../../formats/control.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { formatAge } from '../../base/text/age.ts';
+import { formatBytes, formatDuration } from '../../base/text/units.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmChange, requirePrompt, type Consequences } from '../terminal/confirm.ts';

@@ -1,9 +1,9 @@
 import { Option, type Command } from 'commander';
-import { AgentError } from '../../base/agent-error.ts';
-import type { ControlResult } from '../../formats/control.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
-import type { TakeoverOrder } from '../../formats/restore-journal.ts';
-import { lossNumber } from '../../health/assessment/loss-text.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
+import type { TakeoverOrder } from '../../formats/recovery/journal.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import { lossNumber } from '../../health/assessment/loss/loss-text.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { confirmChange, type Consequences } from '../terminal/confirm.ts';

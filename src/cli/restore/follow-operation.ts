@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { AgentError } from '../../base/agent-error.ts';
-import type { ControlParams } from '../../formats/control.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { ControlParams } from '../../formats/methods/control.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import { callAgent } from '../control-client.ts';
 import {
   exitStatusOfError,

@@ -1,5 +1,5 @@
-import type { OperationView } from '../../formats/operation-view.ts';
-import { participantPhase } from '../../formats/restore-journal.ts';
+import { participantPhase } from '../../formats/recovery/journal.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import { formatAmount } from '../terminal/progress-line.ts';
 
 /** A member that starts refuses requests for a few seconds, and that is no problem. */

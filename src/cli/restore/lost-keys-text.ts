@@ -1,6 +1,6 @@
-import { formatCount } from '../../base/units.ts';
-import type { KeyGroup, LostKeys } from '../../formats/lost-keys.ts';
-import type { OperationPlan } from '../../formats/restore-plan.ts';
+import { formatCount } from '../../base/text/units.ts';
+import type { KeyGroup, LostKeys } from '../../formats/recovery/lost-keys.ts';
+import type { OperationPlan } from '../../formats/recovery/plan.ts';
 
 /** For example `Lost: changes to 170 keys below /app, 3 below /config`. */
 export function lostKeysLines({ measured }: OperationPlan): string[] {

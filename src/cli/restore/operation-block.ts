@@ -1,5 +1,5 @@
-import { formatDuration } from '../../base/units.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
+import { formatDuration } from '../../base/text/units.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatAmount } from '../terminal/progress-line.ts';
 import { formatTable, indent, lineWithText, messageLines } from '../terminal/table.ts';

@@ -1,8 +1,8 @@
-import { ERROR_CODES } from '../../base/error-codes.ts';
-import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
-import type { StatusProblem } from '../../formats/problem.ts';
-import { lossText } from '../../health/assessment/loss-text.ts';
+import { ERROR_CODES } from '../../base/errors/error-codes.ts';
+import { formatBytes, formatCount, formatDuration } from '../../base/text/units.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import type { StatusProblem } from '../../formats/status/problem.ts';
+import { lossText } from '../../health/assessment/loss/loss-text.ts';
 import { problemLines } from '../host/problem-text.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';

@@ -1,4 +1,4 @@
-import type { OperationView } from '../../formats/operation-view.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import { LastingStates } from './lasting-states.ts';
 
 /** The final phases need no text, because the result is printed after them. */

@@ -1,8 +1,8 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { formatCount } from '../../base/units.ts';
-import { LARGEST_BUMP, planRequest, type PlanRequest } from '../../formats/plan-request.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { formatCount } from '../../base/text/units.ts';
+import { LARGEST_BUMP, planRequest, type PlanRequest } from '../../formats/recovery/plan-request.ts';
 import { pathForAgent } from '../send-path.ts';
-import { wantedPointOf, type PointOptions } from '../snapshot/point-options.ts';
+import { wantedPointOf, type PointOptions } from '../snapshot/choose/point-options.ts';
 
 /** The options of `restore plan` and `restore run`, as commander returns them. */
 export interface PlanOptions extends PointOptions {

@@ -1,4 +1,4 @@
-import type { OperationDecision, OperationPlan } from '../../formats/restore-plan.ts';
+import type { OperationDecision, OperationPlan } from '../../formats/recovery/plan.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { indent } from '../terminal/table.ts';
 

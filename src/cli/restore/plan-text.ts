@@ -1,8 +1,7 @@
-import { shownHash } from '../../base/shown-hash.ts';
-import { formatBytes, formatCount } from '../../base/units.ts';
-import { LOSS_OF_ENDED } from '../../formats/history.ts';
-import { commandText } from '../../formats/next-command.ts';
-import type { ReachedPoint } from '../../formats/point.ts';
+import { shownHash } from '../../base/text/shown-hash.ts';
+import { formatBytes, formatCount } from '../../base/text/units.ts';
+import { LOSS_OF_ENDED } from '../../formats/cluster/history.ts';
+import type { ReachedPoint } from '../../formats/log/point.ts';
 import {
   isUndo,
   type OperationPlan,
@@ -10,12 +9,13 @@ import {
   type PlanHost,
   type RestorePlan,
   type StepByHand,
-} from '../../formats/restore-plan.ts';
-import { LOSS_OF_OTHER_FILE } from '../../formats/sent-file.ts';
-import { runsPlan } from '../../health/advice/advice.ts';
-import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
-import { layoutOf } from '../../recovery/restore/layout.ts';
-import { pointLines } from '../snapshot/point-options.ts';
+} from '../../formats/recovery/plan.ts';
+import { LOSS_OF_OTHER_FILE } from '../../formats/snapshot/sent-file.ts';
+import { commandText } from '../../formats/status/next-command.ts';
+import { runsPlan } from '../../health/advice/commands/advice.ts';
+import { lossNumber, lossOfPlan } from '../../health/assessment/loss/loss-text.ts';
+import { layoutOf } from '../../recovery/restore/operation/layout.ts';
+import { pointLines } from '../snapshot/choose/point-options.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { hostsText } from '../terminal/hosts-text.ts';

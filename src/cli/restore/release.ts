@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { ControlResult } from '../../formats/control.ts';
-import type { HostRelease } from '../../formats/host-release.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
+import type { HostRelease } from '../../formats/recovery/host-release.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';

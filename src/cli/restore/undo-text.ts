@@ -1,9 +1,9 @@
-import { shownHash } from '../../base/shown-hash.ts';
-import { formatCount } from '../../base/units.ts';
-import type { UndoHost, UndoPlan } from '../../formats/restore-plan.ts';
-import { lossNumber, lossOfPlan } from '../../health/assessment/loss-text.ts';
-import { memberHosts } from '../../recovery/restore/expected-cluster.ts';
-import { layoutOf } from '../../recovery/restore/layout.ts';
+import { shownHash } from '../../base/text/shown-hash.ts';
+import { formatCount } from '../../base/text/units.ts';
+import type { UndoHost, UndoPlan } from '../../formats/recovery/plan.ts';
+import { lossNumber, lossOfPlan } from '../../health/assessment/loss/loss-text.ts';
+import { memberHosts } from '../../recovery/restore/operation/expected-cluster.ts';
+import { layoutOf } from '../../recovery/restore/operation/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
 import { formatTime } from '../terminal/times.ts';

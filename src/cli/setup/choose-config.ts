@@ -1,11 +1,11 @@
 import { dirname, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
-import { parseConfig } from '../../host/config/load-config.ts';
-import type { FormerSigners } from '../../host/config/parse-kit.ts';
-import type { EtcdTarget, FoundEtcd } from '../../host/discovery/find-etcd.ts';
+import { parseConfig } from '../../host/config/load/load-config.ts';
+import type { FormerSigners } from '../../host/config/offsite/parse-kit.ts';
+import type { EtcdTarget, FoundEtcd } from '../../host/discovery/member/find-etcd.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 import { isRecoveryFile } from '../../host/identity/recovery-file.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';

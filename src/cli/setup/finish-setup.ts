@@ -1,7 +1,7 @@
-import { fetchCommand } from '../../backup/offsite/choose-copy.ts';
+import { fetchCommand } from '../../backup/offsite/stored-copies/choose-copy.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
-import { commandText, type NextCommand } from '../../formats/next-command.ts';
-import { fetchPointCommand } from '../../health/advice/commands.ts';
+import { commandText, type NextCommand } from '../../formats/status/next-command.ts';
+import { fetchPointCommand } from '../../health/advice/commands/commands.ts';
 import { readBucketCa } from '../../host/identity/bucket-ca.ts';
 import { formatAgents, FORMER_VERSION } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';

@@ -1,6 +1,6 @@
-import { isVerified } from '../../backup/catalog/grade.ts';
-import { asAgentError, type AgentError } from '../../base/agent-error.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { isVerified } from '../../backup/catalog/verify/grade.ts';
+import { asAgentError, type AgentError } from '../../base/errors/agent-error.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { Session } from '../session.ts';
 
 /** The newest verified snapshot of this host, or why there is none. */

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
-import { AgentError } from '../../base/agent-error.ts';
-import { shellCommand } from '../../base/shell-word.ts';
-import type { ControlParams } from '../../formats/control.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { shellCommand } from '../../base/text/shell-word.ts';
+import type { ControlParams } from '../../formats/methods/control.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { readConfig } from '../read-config.ts';
 import type { Session } from '../session.ts';

@@ -1,7 +1,12 @@
-import type { ClusterStatus } from '../../formats/cluster-status.ts';
-import { commandText, parseCommand, type CommandName, type NextOptions } from '../../formats/next-command.ts';
-import type { Proposal } from '../../formats/restore-plan.ts';
-import { SAVE_COMMAND } from '../../health/advice/commands.ts';
+import type { Proposal } from '../../formats/recovery/plan.ts';
+import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
+import {
+  commandText,
+  parseCommand,
+  type CommandName,
+  type NextOptions,
+} from '../../formats/status/next-command.ts';
+import { SAVE_COMMAND } from '../../health/advice/commands/commands.ts';
 import type { Session } from '../session.ts';
 
 /** The one command that a new or wiped host needs next. */

@@ -1,21 +1,21 @@
 import { basename, dirname, join } from 'node:path';
-import { readCredentials } from '../../backup/stores/read-credentials.ts';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { readCredentials } from '../../backup/stores/remote/read-credentials.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText, readPemFile } from '../../base/files/input-file.ts';
-import { isJsonObject } from '../../formats/former-fields.ts';
-import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
-import { differentSettings } from '../../host/config/compare-offsite.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import type { PortableOffsite } from '../../formats/agents/portable-offsite.ts';
+import { isJsonObject } from '../../formats/earlier-releases/former-fields.ts';
+import { differentSettings } from '../../host/config/offsite/compare-offsite.ts';
 import {
   parseOffsite,
   withOffsite,
   type OffsiteConfig,
   type WrittenOffsite,
-} from '../../host/config/offsite-text.ts';
+} from '../../host/config/offsite/offsite-text.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { onlyCertificates } from '../../host/identity/bucket-ca.ts';
 import type { Session } from '../session.ts';
-import { readSecretFile } from '../snapshot/read-secret-file.ts';
+import { readSecretFile } from '../snapshot/choose/read-secret-file.ts';
 
 /** A file beside the configuration. Only root and the agent may read it. */
 interface ExtraFile {

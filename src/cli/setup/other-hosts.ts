@@ -1,6 +1,6 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import { agentNameOf, type Member } from '../../host/discovery/draft-config.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
+import { agentNameOf, type Member } from '../../host/discovery/draft-config/draft-config.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { findsAgent } from '../../mesh/invitation/find-agent.ts';
 import { makeFirstConfig } from '../host/config-init.ts';

@@ -1,9 +1,9 @@
 import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
-import { isLoopback } from '../../base/loopback.ts';
-import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import type { FormerSigners } from '../../host/config/parse-kit.ts';
+import { isLoopback } from '../../base/text/loopback.ts';
+import type { PortableOffsite } from '../../formats/agents/portable-offsite.ts';
+import type { FormerSigners } from '../../host/config/offsite/parse-kit.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { addSigners } from '../../host/identity/add-signers.ts';
 import { createIdentity } from '../../host/identity/create-identity.ts';
 import { formatAgents } from '../../host/identity/known-agents.ts';

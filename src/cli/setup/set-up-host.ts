@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { PortableOffsite } from '../../formats/offsite/portable-offsite.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { PortableOffsite } from '../../formats/agents/portable-offsite.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { carryOutSetup, type SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import { checkInstall } from '../../host/install/install.ts';

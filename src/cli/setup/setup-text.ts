@@ -1,5 +1,5 @@
-import { formatBytes, formatCount } from '../../base/units.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import { formatBytes, formatCount } from '../../base/text/units.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import type { InstallPlan } from '../../host/install/plan-install.ts';
 import type { SetupPlan } from '../../host/install/plan-setup.ts';

@@ -1,25 +1,25 @@
 import type { Command } from 'commander';
-import { AgentError } from '../../base/agent-error.ts';
-import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
-import { disputeOf } from '../../formats/snapshot-dispute.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { SaveResult } from '../../formats/snapshot-results.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { formatBytes, formatCount, formatDuration } from '../../base/text/units.ts';
+import { disputeOf } from '../../formats/snapshot/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import type { SaveResult } from '../../formats/snapshot/snapshot-results.ts';
 import { exitStatusOfError } from '../exit-status.ts';
 import { addFilesCommands } from '../files/commands.ts';
 import { pathForAgent, sendPath } from '../send-path.ts';
 import type { Session, RunInSession } from '../session.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 import { warningPrinter } from '../terminal/warning.ts';
-import { addDeleteCommand } from './delete.ts';
-import { addExportCommand } from './export.ts';
-import { snapshotListText } from './list-text.ts';
-import { offsiteListText } from './offsite-list-text.ts';
-import { addOffsiteCommands } from './offsite.ts';
-import { addRestoreKeysCommand } from './restore-keys-command.ts';
-import { addTestRestoreCommand } from './test-restore.ts';
-import { addReadCommands } from './read-commands.ts';
-import { addRetentionCommands } from './retention.ts';
-import { addVerifyCommand } from './verify.ts';
+import { addDeleteCommand } from './manage/delete.ts';
+import { addExportCommand } from './manage/export.ts';
+import { snapshotListText } from './manage/list-text.ts';
+import { offsiteListText } from './manage/offsite-list-text.ts';
+import { addOffsiteCommands } from './manage/offsite.ts';
+import { addRetentionCommands } from './manage/retention.ts';
+import { addTestRestoreCommand } from './manage/test-restore.ts';
+import { addVerifyCommand } from './manage/verify.ts';
+import { addReadCommands } from './read/read-commands.ts';
+import { addRestoreKeysCommand } from './restore-keys/command.ts';
 
 /** `lifeboat snapshot …` */
 export function addSnapshotCommands(program: Command, run: RunInSession): void {

@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import { withPrefix } from '../../formats/next-command.ts';
+import { withPrefix } from '../../formats/status/next-command.ts';
 import { markColours } from './printable.ts';
 
 type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow';

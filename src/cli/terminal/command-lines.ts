@@ -1,4 +1,4 @@
-import { splitNote } from '../../formats/next-command.ts';
+import { splitNote } from '../../formats/status/next-command.ts';
 import type { Paint } from './colour.ts';
 
 /**

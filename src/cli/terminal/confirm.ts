@@ -1,8 +1,8 @@
 import { confirm, isCancel, password, text } from '@clack/prompts';
 import type { Readable } from 'node:stream';
-import { AgentError } from '../../base/agent-error.ts';
-import { shownHash } from '../../base/shown-hash.ts';
-import { beginsPlanHash } from '../../formats/plan-hash.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { shownHash } from '../../base/text/shown-hash.ts';
+import { beginsPlanHash } from '../../formats/recovery/plan-hash.ts';
 import type { Session } from '../session.ts';
 import { columnsOf, fitted } from './printable.ts';
 import { formatFields } from './table.ts';

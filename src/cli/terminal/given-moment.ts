@@ -1,6 +1,6 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { localZoneAt } from '../../base/local-zone.ts';
-import { momentText } from '../../base/moment-text.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import { localZoneAt } from '../../base/time/local-zone.ts';
 import { countedTimeMsOf, DAY_MS, timePartsOf, wallMsOf, type TimeParts } from './time-forms.ts';
 
 const FORMS = 'must be a time like 2026-12-26T16:59:57Z, 16:59:57 (local time) or "10m ago", or now';

@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { withoutFinalSlashes } from '../../base/final-slashes.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { withoutFinalSlashes } from '../../base/text/final-slashes.ts';
 import { anyMomentMs } from './given-moment.ts';
 import { durationMsOf } from './time-forms.ts';
 

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
-import { escapeControlCharacters } from '../../base/control-characters.ts';
-import { withoutRawText } from '../../base/messages/raw-text.ts';
+import { escapeControlCharacters } from '../../base/text/control-characters.ts';
+import { withoutRawText } from '../../base/text/raw-text.ts';
 import type { OutputStream } from './terminal.ts';
 import { wrapLine } from './wrap-line.ts';
 

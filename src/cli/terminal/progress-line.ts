@@ -1,5 +1,5 @@
-import { formatBytes, formatDuration } from '../../base/units.ts';
-import type { Progress } from '../../formats/control.ts';
+import { formatBytes, formatDuration } from '../../base/text/units.ts';
+import type { Progress } from '../../formats/methods/control.ts';
 
 /** Formats progress as one line: `streaming  120 MiB / 1.0 GiB  12%  310 MiB/s  3.0 s left`. */
 export function progressLine(

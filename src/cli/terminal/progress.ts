@@ -1,9 +1,9 @@
-import type { Clock } from '../../base/clock.ts';
-import { TransferRate } from '../../base/transfer-rate.ts';
-import type { Progress } from '../../formats/control.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { TransferRate } from '../../base/time/transfer-rate.ts';
+import type { Progress } from '../../formats/methods/control.ts';
 import { LiveBlock } from './live-block.ts';
-import { progressLine } from './progress-line.ts';
 import { printableLines } from './printable.ts';
+import { progressLine } from './progress-line.ts';
 import type { OutputStream } from './terminal.ts';
 import { formatClockTime } from './times.ts';
 

@@ -1,6 +1,6 @@
-import { undatedKind } from '../../backup/catalog/dates.ts';
-import { formatAge } from '../../base/age.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { undatedKind } from '../../backup/catalog/ranking/dates.ts';
+import { formatAge } from '../../base/text/age.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 
 /** `2026-11-23 14:30:00 UTC`, from milliseconds since the epoch or ISO 8601. */
 export function formatTime(time: number | string): string {

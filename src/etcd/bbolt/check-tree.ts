@@ -1,9 +1,9 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { damagedPage } from './damage.ts';
 import type { Finding, Findings } from './finding.ts';
 import type { PageFile } from './page-file.ts';
 import type { PageSet } from './page-set.ts';
-import { PageWindow } from './page-window.ts';
-import { TreePage } from './tree-page.ts';
+import { allocatePageBytes, TreePage, type PageBytes } from './tree-page.ts';
 
 /**
  * The limit for the depth of a tree. bbolt has dozens of children in a page, so a real tree is
@@ -170,4 +170,63 @@ class Walk {
 function shown(key: Buffer): string {
   const hex = key.toString('hex', 0, 20);
   return key.length > 20 ? `${hex}… (${key.length} bytes)` : hex;
+}
+
+const FIRST_AHEAD_BYTES = 64 << 10;
+const MAX_AHEAD_BYTES = 1 << 20;
+
+/**
+ * Reads pages with an adaptive read-ahead. It grows while the requested pages are contiguous in the
+ * file, and shrinks when they are scattered.
+ */
+class PageWindow {
+  readonly #file: PageFile;
+  #memory: PageBytes = allocatePageBytes(0);
+  /** The range of the file that is in memory. */
+  #from = 0;
+  #until = 0;
+  #usedBytes = 0;
+  #aheadBytes: number;
+
+  /** @param aheadBytes - The initial read-ahead; 0 reads only the requested bytes. */
+  constructor(file: PageFile, aheadBytes = FIRST_AHEAD_BYTES) {
+    this.#file = file;
+    this.#aheadBytes = aheadBytes;
+  }
+
+  /**
+   * Loads `sizeBytes` bytes from page `id` on. They are at offset `start` of `from`, and valid
+   * until the next call.
+   *
+   * @throws {AgentError} `SNAPSHOT_DAMAGED` when the file is too short; `FILE_UNREADABLE`.
+   */
+  load(id: number, sizeBytes: number): { from: PageBytes; start: number } {
+    const position = id * this.#file.meta.pageSizeBytes;
+    if (position < this.#from || position + sizeBytes > this.#until) this.#fill(position, sizeBytes);
+    if (position + sizeBytes > this.#until) {
+      throw damagedPage(
+        id,
+        `the file ends ${position + sizeBytes - this.#until} bytes before the end of the page`,
+      );
+    }
+    return { from: this.#memory, start: position - this.#from };
+  }
+
+  /** Records how many of the loaded bytes were used. The read-ahead depends on it. */
+  use(sizeBytes: number): void {
+    this.#usedBytes += sizeBytes;
+  }
+
+  #fill(position: number, sizeBytes: number): void {
+    const { pageSizeBytes } = this.#file.meta;
+    const wasUseful = this.#usedBytes * 2 >= this.#until - this.#from;
+    this.#aheadBytes = wasUseful
+      ? Math.min(this.#aheadBytes * 2, MAX_AHEAD_BYTES)
+      : Math.max(this.#aheadBytes / 4, pageSizeBytes);
+    const wantedBytes = Math.max(sizeBytes, this.#aheadBytes);
+    if (this.#memory.bytes.length < wantedBytes) this.#memory = allocatePageBytes(wantedBytes);
+    this.#from = position;
+    this.#usedBytes = 0;
+    this.#until = position + this.#file.readInto(this.#memory.bytes.subarray(0, wantedBytes), 0, position);
+  }
 }

@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 
 /** Returns the error for invalid content of a page. */
 export function damagedPage(page: number, found: string): AgentError {

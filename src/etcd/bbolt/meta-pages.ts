@@ -1,6 +1,6 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { open, type FileHandle } from 'node:fs/promises';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { looksLikeMeta, META_PAGE_BYTES, PAGE_SIZES, readMeta, type Meta } from './meta.ts';
-import { openForReading } from './readable-file.ts';
 
 /**
  * The first two pages of a database. bbolt writes them alternately, one at the end of each
@@ -102,4 +102,67 @@ function noMeta(head: Buffer, first: string, second: string): AgentError {
     return new AgentError('SNAPSHOT_DAMAGED', `both meta pages are invalid: in page 0, ${first}; ${second}`);
   }
   return new AgentError('SNAPSHOT_NOT_A_DATABASE', `the file has no bbolt meta page: in page 0, ${first}`);
+}
+
+/** An open file. Its errors contain the path. */
+class ReadableFile {
+  readonly path: string;
+  readonly #handle: FileHandle;
+
+  /** Use `openForReading`. */
+  constructor(path: string, handle: FileHandle) {
+    this.path = path;
+    this.#handle = handle;
+  }
+
+  async sizeBytes(): Promise<number> {
+    return (await this.#handle.stat()).size;
+  }
+
+  /**
+   * Reads `sizeBytes` bytes at `position`, or fewer at the end of the file.
+   *
+   * @throws {AgentError} `FILE_UNREADABLE`
+   */
+  async read(position: number, sizeBytes: number): Promise<Buffer> {
+    const buffer = Buffer.allocUnsafe(sizeBytes);
+    let filled = 0;
+    while (filled < sizeBytes) {
+      const bytesRead = await this.#readInto(buffer.subarray(filled), position + filled);
+      if (bytesRead === 0) break;
+      filled += bytesRead;
+    }
+    return buffer.subarray(0, filled);
+  }
+
+  async close(): Promise<void> {
+    await this.#handle.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  async #readInto(buffer: Buffer, position: number): Promise<number> {
+    try {
+      return (await this.#handle.read(buffer, 0, buffer.length, position)).bytesRead;
+    } catch (cause) {
+      throw new AgentError(
+        'FILE_UNREADABLE',
+        `cannot read ${this.path} at byte ${position}: ${messageOf(cause)}`,
+        {
+          cause,
+        },
+      );
+    }
+  }
+}
+
+/** @throws {AgentError} `FILE_UNREADABLE` */
+async function openForReading(path: string): Promise<ReadableFile> {
+  try {
+    return new ReadableFile(path, await open(path, 'r'));
+  } catch (cause) {
+    throw new AgentError('FILE_UNREADABLE', `cannot open ${path}: ${messageOf(cause)}`, { cause });
+  }
 }

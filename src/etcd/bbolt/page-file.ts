@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { damagedPage } from './damage.ts';
 import { decodeHead, HEAD_BYTES, type MetaPages } from './meta-pages.ts';
 import type { Meta } from './meta.ts';

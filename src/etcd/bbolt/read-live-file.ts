@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { openPageFile, type PageFile } from './page-file.ts';
 
 const MAX_READS = 50;

@@ -1,13 +1,13 @@
-import { readClusterVersion } from './cluster-version.ts';
-import { clusterCalls, type ClusterCalls } from './cluster.ts';
-import type { EtcdConnectionOptions } from './connection-options.ts';
-import { EtcdConnection } from './connection.ts';
-import { keyValueCalls, type KeyValueCalls } from './key-value.ts';
-import { leaseCalls, type LeaseCalls } from './lease.ts';
-import { maintenanceCalls, type MaintenanceCalls } from './maintenance.ts';
-import { readQuota } from './quota.ts';
-import { openSnapshotStream, type SnapshotStream } from './snapshot-stream.ts';
-import { holdsV2Keys } from './v2-store.ts';
+import type { EtcdConnectionOptions } from './connection/connection-options.ts';
+import { EtcdConnection } from './connection/connection.ts';
+import { clusterCalls, type ClusterCalls } from './grpc-calls/cluster.ts';
+import { keyValueCalls, type KeyValueCalls } from './grpc-calls/key-value.ts';
+import { leaseCalls, type LeaseCalls } from './grpc-calls/lease.ts';
+import { maintenanceCalls, type MaintenanceCalls } from './grpc-calls/maintenance.ts';
+import { openSnapshotStream, type SnapshotStream } from './grpc-calls/snapshot-stream.ts';
+import { readClusterVersion } from './http-pages/cluster-version.ts';
+import { readQuota } from './http-pages/quota.ts';
+import { holdsV2Keys } from './http-pages/v2-store.ts';
 
 /**
  * The client for one etcd member of release 3.4 or later. Every call can throw an `AgentError` with

@@ -1,9 +1,9 @@
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { HostFacts, MemberSeen } from '../../formats/host-facts.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import type { HostFacts, MemberSeen } from '../../formats/recovery/host-facts.ts';
 import type { EtcdClient } from './client.ts';
-import type { EtcdMember } from './cluster.ts';
-import { isLearnerRefusal } from './grpc-failure.ts';
-import type { KeyValueHash } from './maintenance.ts';
+import { isLearnerRefusal } from './connection/grpc-failure.ts';
+import type { EtcdMember } from './grpc-calls/cluster.ts';
+import type { KeyValueHash } from './grpc-calls/maintenance.ts';
 
 /** The range of all keys. A range end of one zero byte means no end. */
 const ALL_KEYS = { key: Buffer.of(0), rangeEnd: Buffer.of(0) } as const;

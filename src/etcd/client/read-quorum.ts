@@ -1,7 +1,7 @@
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import type { EtcdClient } from './client.ts';
 import { readLinearizably } from './cluster-reads.ts';
-import type { MemberStatus } from './maintenance.ts';
+import type { MemberStatus } from './grpc-calls/maintenance.ts';
 
 /** Whether a member takes part in a working quorum. */
 export interface QuorumReading {

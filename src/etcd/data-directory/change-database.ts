@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import {
   changeBuckets,
   type BucketChange,
@@ -7,11 +7,11 @@ import {
 } from '../bbolt/change-buckets.ts';
 import { lastKey } from '../bbolt/cursor.ts';
 import type { PageFile } from '../bbolt/page-file.ts';
-import { requireRevision } from '../mvcc/compaction-state.ts';
-import { etcdBucket } from '../mvcc/etcd-bucket.ts';
-import { revisionKeyOf } from '../mvcc/revision-key.ts';
-import { FIRST_TERM, memberJson, shortId, type FirstMember } from '../wal/new-log.ts';
-import type { LogPosition } from '../wal/record-data.ts';
+import { requireRevision } from '../mvcc/buckets/compaction-state.ts';
+import { etcdBucket } from '../mvcc/buckets/etcd-bucket.ts';
+import { revisionKeyOf } from '../mvcc/buckets/revision-key.ts';
+import type { LogPosition } from '../wal/records/record-data.ts';
+import { FIRST_TERM, memberJson, shortId, type FirstMember } from '../wal/write/new-log.ts';
 import { cancelDowngrade } from './downgrade.ts';
 
 /** How the database of a restored member differs from the snapshot. */

@@ -3,10 +3,10 @@ import { changeBuckets, type Pair } from '../bbolt/change-buckets.ts';
 import { entries } from '../bbolt/cursor.ts';
 import { openPageFile, type PageFile } from '../bbolt/page-file.ts';
 import { writeChanges } from '../bbolt/write-changes.ts';
-import { etcdBucket } from '../mvcc/etcd-bucket.ts';
-import { liveKeys } from '../mvcc/live-keys.ts';
-import { revisionKeyOf } from '../mvcc/revision-key.ts';
-import { leaseEntry, readLeases } from '../mvcc/stored-leases.ts';
+import { etcdBucket } from '../mvcc/buckets/etcd-bucket.ts';
+import { revisionKeyOf } from '../mvcc/buckets/revision-key.ts';
+import { leaseEntry, readLeases } from '../mvcc/buckets/stored-leases.ts';
+import { liveKeys } from '../mvcc/live-keys/live-keys.ts';
 
 /** The database no longer has the time to live of an ended lease. A client that still runs can renew it in this time. */
 export const ENDED_LEASE_SECONDS = 60;

@@ -4,7 +4,7 @@ import { entries } from '../bbolt/cursor.ts';
 import { openPageFile, type PageFile } from '../bbolt/page-file.ts';
 import { readLiveFile } from '../bbolt/read-live-file.ts';
 import { writeChanges } from '../bbolt/write-changes.ts';
-import type { LogPosition } from '../wal/record-data.ts';
+import type { LogPosition } from '../wal/records/record-data.ts';
 import { positionEntries } from './change-database.ts';
 
 export interface MembershipToKeep {

@@ -1,8 +1,8 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
-import type { MemberIdentity } from '../../formats/generation.ts';
-import { readLogIdentity } from '../wal/read-identity.ts';
-import { hasWalEntries } from '../wal/wal-entries.ts';
+import type { MemberIdentity } from '../../formats/cluster/generation.ts';
+import { readLogIdentity } from '../wal/read/read-identity.ts';
+import { hasWalEntries } from '../wal/records/wal-entries.ts';
 import { memberDirOf, walDirOf, type DataDirectories } from './paths.ts';
 
 /** Whether this host has data of an etcd member, readable or not. */

@@ -1,6 +1,6 @@
 import { chmod, lchown, open, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { syncDirectory } from '../../base/files/durable-file.ts';
 
 interface Ownership {

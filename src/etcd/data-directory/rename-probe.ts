@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { changeIn } from '../../base/directory-access.ts';
+import { changeIn } from '../../base/disks/directory-access.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { removeTree } from '../../base/files/private-directory.ts';
 import { memberDirOf } from './paths.ts';

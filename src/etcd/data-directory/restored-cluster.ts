@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { FirstMember } from '../wal/new-log.ts';
+import type { FirstMember } from '../wal/write/new-log.ts';
 
 /** What identifies a restored cluster. All its members must be restored with the same values. */
 export interface NewCluster {

@@ -4,8 +4,8 @@ import { namesIn, pathExists } from '../../base/files/directories.ts';
 import { findBucket, rootBucket } from '../bbolt/bucket.ts';
 import { lastKey } from '../bbolt/cursor.ts';
 import { readLiveFile } from '../bbolt/read-live-file.ts';
-import { readLogStart } from '../wal/read-start.ts';
-import { hasLog, isWalEntry } from '../wal/wal-entries.ts';
+import { readLogStart } from '../wal/read/read-start.ts';
+import { hasLog, isWalEntry } from '../wal/records/wal-entries.ts';
 import { databaseIn, type MemberPaths } from './paths.ts';
 
 /**

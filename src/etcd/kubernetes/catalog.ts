@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { PageFile } from '../bbolt/page-file.ts';
 import { findPrefixes } from './find-prefixes.ts';
 import { belongsTo, parseObjectKey, PATHS } from './object-key.ts';

@@ -1,8 +1,8 @@
 import type { PageFile } from '../bbolt/page-file.ts';
-import { etcdBucket } from '../mvcc/etcd-bucket.ts';
-import { rangeOfPrefix } from '../mvcc/key-range.ts';
-import { readChange } from '../mvcc/keyspace-entries.ts';
-import { liveKeys } from '../mvcc/live-keys.ts';
+import { etcdBucket } from '../mvcc/buckets/etcd-bucket.ts';
+import { rangeOfPrefix } from '../mvcc/changes/key-range.ts';
+import { readChange } from '../mvcc/changes/keyspace-entries.ts';
+import { liveKeys } from '../mvcc/live-keys/live-keys.ts';
 import { MAX_RESOURCES, typeIn } from './catalog.ts';
 import { parseObjectKey, type ObjectKey } from './object-key.ts';
 import { kindName, resourceName, shownName } from './resources.ts';

@@ -1,13 +1,13 @@
+import { AgentError } from '../../base/errors/agent-error.ts';
 import {
   MAX_NEEDS,
   NO_ENCRYPTION,
   SAMPLE_BYTES,
   type EncryptionNeed,
-} from '../../formats/encryption-keys.ts';
-import { AgentError } from '../../base/agent-error.ts';
+} from '../../formats/snapshot/encryption-keys.ts';
 import type { PageFile } from '../bbolt/page-file.ts';
-import { KeyTable } from '../mvcc/key-table.ts';
-import type { KeyspaceEntry } from '../mvcc/keyspace-entries.ts';
+import { KeyTable } from '../mvcc/changes/key-table.ts';
+import type { KeyspaceEntry } from '../mvcc/changes/keyspace-entries.ts';
 import { findPrefixes, PAGES_SEARCHED } from './find-prefixes.ts';
 import { DEFAULT_PREFIX, parseObjectKey } from './object-key.ts';
 import { encryptionKeyOf } from './stored-object.ts';

@@ -1,4 +1,4 @@
-import { bytesIn, fieldAt, numberIn, parseProtobuf, type Span } from '../../base/protobuf-message.ts';
+import { bytesIn, fieldAt, numberIn, parseProtobuf, type Span } from '../../base/encodings/protobuf.ts';
 
 /** A field: its name in JSON and CBOR, and its number in protobuf. */
 export type ObjectField = readonly [name: string, number: number];

@@ -1,5 +1,5 @@
 import type { PageFile } from '../bbolt/page-file.ts';
-import { findLastChange } from '../mvcc/find-last-change.ts';
+import { findLastChange } from '../mvcc/changes/find-last-change.ts';
 import { findPrefixes } from './find-prefixes.ts';
 import { configMapEntry, isEncrypted } from './stored-object.ts';
 import { valueOfChange } from './visit-changes.ts';

@@ -1,6 +1,10 @@
 import { createDecipheriv } from 'node:crypto';
 import { xsalsa20 } from '@noble/ciphers/salsa.js';
-import { NO_ENCRYPTION, type EncryptionConfig, type EncryptionNeed } from '../../formats/encryption-keys.ts';
+import {
+  NO_ENCRYPTION,
+  type EncryptionConfig,
+  type EncryptionNeed,
+} from '../../formats/snapshot/encryption-keys.ts';
 import { isCalled, resourceName } from './resources.ts';
 
 /** `other-secret`: a key has the needed name, but does not decrypt the value. */

@@ -1,4 +1,4 @@
-import { keyText } from '../mvcc/key-text.ts';
+import { keyText } from '../mvcc/changes/key-text.ts';
 import type { ObjectKey } from './object-key.ts';
 import type { ObjectType } from './stored-object.ts';
 

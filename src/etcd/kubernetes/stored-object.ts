@@ -1,4 +1,4 @@
-import { allBytesIn, type Span } from '../../base/protobuf-message.ts';
+import { allBytesIn, type Span } from '../../base/encodings/protobuf.ts';
 import { cborFields } from './cbor-fields.ts';
 import { jsonFields, MAX_TEXT_LENGTH, protobufFields, type ObjectField, type Fields } from './fields.ts';
 

@@ -1,7 +1,7 @@
-import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
+import { yieldToEventLoop } from '../../base/tasks/yield-to-event-loop.ts';
 import type { PageFile } from '../bbolt/page-file.ts';
-import { etcdBucket } from '../mvcc/etcd-bucket.ts';
-import { keyspacePages, type KeyspaceEntry } from '../mvcc/keyspace-entries.ts';
+import { etcdBucket } from '../mvcc/buckets/etcd-bucket.ts';
+import { keyspacePages, type KeyspaceEntry } from '../mvcc/changes/keyspace-entries.ts';
 
 const PAGES_AT_A_TIME = 256;
 

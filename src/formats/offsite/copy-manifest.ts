@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { asWritten, keepAsWritten } from '../as-written.ts';
-import { canonicalJson } from '../canonical-json.ts';
-import { agentName, isoTime, sha256Hex, sizeBytes } from '../identifiers.ts';
-import { parseManifestAs, snapshotManifest, type ParsedManifest } from '../snapshot-manifest.ts';
+import { asWritten, keepAsWritten } from '../earlier-releases/as-written.ts';
+import { canonicalJson } from '../fields/canonical-json.ts';
+import { agentName, isoTime, sha256Hex, sizeBytes } from '../fields/identifiers.ts';
+import { parseManifestAs, snapshotManifest, type ParsedManifest } from '../snapshot/snapshot-manifest.ts';
 
 const compression = z.enum(['zstd', 'gzip']);
 export type Compression = z.infer<typeof compression>;

@@ -1,6 +1,6 @@
-import { parseStoredJson } from '../../base/stored-json.ts';
-import { firstVersion } from '../identifiers.ts';
-import { snapshotManifest } from '../snapshot-manifest.ts';
+import { parseStoredJson } from '../../base/encodings/stored-json.ts';
+import { firstVersion } from '../fields/identifiers.ts';
+import { snapshotManifest } from '../snapshot/snapshot-manifest.ts';
 
 /** Why an operator pinned a copy: `pinned.json` beside its manifest. */
 const copyPin = snapshotManifest.shape.pin.unwrap().extend({ version: firstVersion });

@@ -1,9 +1,9 @@
 import * as z from 'zod';
-import { keepAsWritten } from '../as-written.ts';
-import { agentName, isoTime } from '../identifiers.ts';
-import { agentList } from '../new-host.ts';
-import { signers } from '../signers.ts';
-import { parseManifestAs, type ParsedManifest } from '../snapshot-manifest.ts';
+import { agentList } from '../agents/new-host.ts';
+import { signers } from '../agents/signers.ts';
+import { keepAsWritten } from '../earlier-releases/as-written.ts';
+import { agentName, isoTime } from '../fields/identifiers.ts';
+import { parseManifestAs, type ParsedManifest } from '../snapshot/snapshot-manifest.ts';
 import { agentSignature } from './copy-manifest.ts';
 
 /**

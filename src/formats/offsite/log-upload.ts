@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { keepAsWritten } from '../as-written.ts';
-import { requestLink } from '../history.ts';
-import { agentName, etcdId, isoTime, sha256Hex, sizeBytes } from '../identifiers.ts';
+import { requestLink } from '../cluster/history.ts';
+import { keepAsWritten } from '../earlier-releases/as-written.ts';
+import { agentName, etcdId, isoTime, sha256Hex, sizeBytes } from '../fields/identifiers.ts';
 import { agentSignature } from './copy-manifest.ts';
 
 const index = z.int().nonnegative();

@@ -1,8 +1,8 @@
 import * as z from 'zod';
+import { isoTime, snapshotId } from '../fields/identifiers.ts';
+import { snapshotManifest } from '../snapshot/snapshot-manifest.ts';
+import { pruneResult } from '../snapshot/snapshot-results.ts';
 import { copyManifest } from './copy-manifest.ts';
-import { isoTime, snapshotId } from '../identifiers.ts';
-import { snapshotManifest } from '../snapshot-manifest.ts';
-import { pruneResult } from '../snapshot-results.ts';
 
 /** A snapshot ID, `latest`, or text that the agent rejects. */
 const id = z.string().max(256);

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { agentName, etcdId, isoTime } from '../identifiers.ts';
+import { agentName, etcdId, isoTime } from '../fields/identifiers.ts';
 
 /** More restores than a store remembers. */
 export const MAX_CLAIMED_CLUSTERS = 256;

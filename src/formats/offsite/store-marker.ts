@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { keepAsWritten } from '../as-written.ts';
+import { keepAsWritten } from '../earlier-releases/as-written.ts';
+import { agentName, isoTime } from '../fields/identifiers.ts';
+import { parseManifestAs, type ParsedManifest } from '../snapshot/snapshot-manifest.ts';
 import { agentSignature } from './copy-manifest.ts';
-import { agentName, isoTime } from '../identifiers.ts';
-import { parseManifestAs, type ParsedManifest } from '../snapshot-manifest.ts';
 
 /**
  * `lifeboat.json` at the root of a store for copies. The first host that uses the store makes it, and

@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { keepAsWritten } from '../as-written.ts';
-import { agentName, isoTime, sha256Hex, sizeBytes } from '../identifiers.ts';
-import { MAX_INCLUDED_DOCUMENT_BYTES } from '../included-files.ts';
-import { parseManifestAs, snapshotManifest, type ParsedManifest } from '../snapshot-manifest.ts';
+import { keepAsWritten } from '../earlier-releases/as-written.ts';
+import { agentName, isoTime, sha256Hex, sizeBytes } from '../fields/identifiers.ts';
+import { MAX_INCLUDED_DOCUMENT_BYTES } from '../snapshot/included-files.ts';
+import { parseManifestAs, snapshotManifest, type ParsedManifest } from '../snapshot/snapshot-manifest.ts';
 import { agentSignature, copyEncoding } from './copy-manifest.ts';
 
 /** The included files of a copy: their document, compressed and encrypted like the snapshot. */

@@ -1,24 +1,24 @@
-import type { ClusterStatus, HostSummary } from '../../formats/cluster-status.ts';
-import type { OperationView } from '../../formats/operation-view.ts';
-import type { StatusProblem } from '../../formats/problem.ts';
-import type { Proposal } from '../../formats/restore-plan.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import type { Proposal } from '../../formats/recovery/plan.ts';
+import type { ClusterStatus, HostSummary } from '../../formats/status/cluster-status.ts';
+import type { StatusProblem } from '../../formats/status/problem.ts';
 import { assessCluster, type ClusterAssessment } from '../assessment/assess-cluster.ts';
-import { mergeCovered } from '../assessment/covered-times.ts';
-import { isOver } from '../assessment/current-operation.ts';
 import {
   clusterOfHost,
   hasDataOf,
   isWipedHost,
   servingHosts,
   type ClusterEvidence,
-} from '../assessment/evidence.ts';
-import { withStraysWiped } from '../assessment/find-strays.ts';
-import { mergeTimeline } from '../assessment/timeline.ts';
-import { describeRisk } from '../assessment/writes-at-risk.ts';
-import { proposalOf } from './advice.ts';
-import { findClusterProblems } from './cluster-problems.ts';
-import { describeSurvivors, saveSurvivor } from './describe-survivors.ts';
-import { recommendActions } from './recommend-actions.ts';
+} from '../assessment/members/evidence.ts';
+import { withStraysWiped } from '../assessment/members/find-strays.ts';
+import { isOver } from '../assessment/overview/current-operation.ts';
+import { mergeTimeline } from '../assessment/overview/timeline.ts';
+import { mergeCovered } from '../assessment/protection/covered-times.ts';
+import { describeRisk } from '../assessment/protection/writes-at-risk.ts';
+import { describeSurvivors, saveSurvivor } from './actions/describe-survivors.ts';
+import { recommendActions } from './actions/recommend-actions.ts';
+import { proposalOf } from './commands/advice.ts';
+import { findClusterProblems } from './problems/cluster-problems.ts';
 
 /**
  * Returns the state of the cluster and the next commands, from the facts of all hosts. Pure.

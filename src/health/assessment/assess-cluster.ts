@@ -1,17 +1,17 @@
-import type { Generation } from '../../formats/generation.ts';
-import { LOSS_OF_ENDED, withoutEnded, type EndedHistory } from '../../formats/history.ts';
 import type { SnapshotPosition } from '../../backup/histories/ancestry.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
+import { LOSS_OF_ENDED, withoutEnded, type EndedHistory } from '../../formats/cluster/history.ts';
 import { generationsOf } from '../history/merge-generations.ts';
-import { assessLoss, hasLogEnd, isLogReplaced, type Loss } from './assess-loss.ts';
-import { assessQuorum } from './assess-quorum.ts';
-import { findClusters, type ClustersOnHosts } from './current-cluster.ts';
-import { displacedHistoriesOf, withoutSnapshotsOf } from './displaced-histories.ts';
-import type { Answer, ClusterEvidence, HostEvidence } from './evidence.ts';
-import { findContradictions } from './find-contradictions.ts';
-import { lossOfStray, withStraysWiped } from './find-strays.ts';
-import { findLostAuth } from './lost-auth.ts';
-import { findNewestData, type NewestData } from './newest-data.ts';
-import { findOtherData, type OtherData } from './other-data.ts';
+import { assessLoss, hasLogEnd, isLogReplaced, type Loss } from './loss/assess-loss.ts';
+import { findLostAuth } from './loss/lost-auth.ts';
+import { findNewestData, type NewestData } from './loss/newest-data.ts';
+import { findOtherData, type OtherData } from './loss/other-data.ts';
+import { findClusters, type ClustersOnHosts } from './members/current-cluster.ts';
+import { displacedHistoriesOf, withoutSnapshotsOf } from './members/displaced-histories.ts';
+import type { Answer, ClusterEvidence, HostEvidence } from './members/evidence.ts';
+import { findContradictions } from './members/find-contradictions.ts';
+import { lossOfStray, withStraysWiped } from './members/find-strays.ts';
+import { assessQuorum } from './quorum/assess-quorum.ts';
 
 /** What is known about a cluster before a restore. */
 export interface ClusterAssessment extends ClustersOnHosts {

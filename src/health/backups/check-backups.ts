@@ -1,27 +1,31 @@
 import type { Archive } from '../../backup/archive/archive.ts';
 import { findDamagedPiece } from '../../backup/archive/check-pieces.ts';
 import { lastBaseOf } from '../../backup/archive/find-hole.ts';
-import type { CopyState } from '../../backup/offsite/keep-copy-new.ts';
-import type { LogUploads } from '../../backup/offsite/log-upload-state.ts';
-import { knowsRightToWrite } from '../../backup/offsite/look-at-store.ts';
-import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
-import { pushCopy } from '../../backup/offsite/push-copy.ts';
-import { StoreCheck, type CheckedStore, type StoreBelief } from '../../backup/offsite/store-check.ts';
-import { placeAmong } from '../../backup/offsite/upload-time.ts';
+import type { CopyState } from '../../backup/offsite/copy-upload/keep-copy-new.ts';
+import { pushCopy } from '../../backup/offsite/copy-upload/push-copy.ts';
+import { placeAmong } from '../../backup/offsite/copy-upload/upload-time.ts';
+import type { LogUploads } from '../../backup/offsite/log-upload/log-upload-state.ts';
+import { knowsRightToWrite } from '../../backup/offsite/owner/look-at-store.ts';
+import type { OffsiteContext } from '../../backup/offsite/store/offsite-context.ts';
+import {
+  StoreCheck,
+  type CheckedStore,
+  type StoreBelief,
+} from '../../backup/offsite/stored-copies/store-check.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import type { RepeatedJob } from '../../base/repeat.ts';
-import { withTimeLimit } from '../../base/time-limit.ts';
-import { formatBytes, formatDuration } from '../../base/units.ts';
-import { noAnswerText, withinTime } from '../../base/within-time.ts';
-import { withoutEnded } from '../../formats/history.ts';
-import type { BackupFindings } from '../../formats/log-status.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import type { RepeatedJob } from '../../base/tasks/repeat.ts';
+import { formatBytes, formatDuration } from '../../base/text/units.ts';
+import { backoffMs } from '../../base/time/backoff.ts';
+import { withTimeLimit } from '../../base/time/time-limit.ts';
+import { noAnswerText, withinTime } from '../../base/time/within-time.ts';
+import { withoutEnded } from '../../formats/cluster/history.ts';
+import type { BackupFindings } from '../../formats/log/log-status.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { findPrograms } from '../../host/temporary-etcd/find-programs.ts';
-import { MAX_CHECK_AGE_MS } from '../advice/why-no-heartbeat.ts';
+import { MAX_CHECK_AGE_MS } from '../advice/problems/why-no-heartbeat.ts';
 import type { HistoryWatch } from '../forks/history-watch.ts';
 
 interface Parts {

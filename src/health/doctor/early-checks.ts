@@ -1,7 +1,7 @@
-import { messageOf } from '../../base/agent-error.ts';
-import { isUnanswered } from '../../base/within-time.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { isUnanswered } from '../../base/time/within-time.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { skipped, unanswered, type Check, type CheckId } from './checks/check.ts';
 import { checkV2Keys } from './checks/database.ts';

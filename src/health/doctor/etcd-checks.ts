@@ -1,20 +1,20 @@
-import { etcdReserveBytes } from '../../backup/catalog/etcd-reserve.ts';
+import { etcdReserveBytes } from '../../backup/catalog/retention/etcd-reserve.ts';
 import { chooseSaveMethod } from '../../backup/take/save-method.ts';
-import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { freeSpaceBytes, isSameFileSystem } from '../../base/disks/free-space.ts';
+import { AgentError, systemCodeOf } from '../../base/errors/agent-error.ts';
 import { sizeOf } from '../../base/files/if-present.ts';
-import { freeSpaceBytes, isSameFileSystem } from '../../base/free-space.ts';
-import { shellWord } from '../../base/shell-word.ts';
-import { refusesSnapshots } from '../../etcd/client/snapshot-stream.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { refusesSnapshots } from '../../etcd/client/grpc-calls/snapshot-stream.ts';
 import { databaseOf, walDirOf } from '../../etcd/data-directory/paths.ts';
-import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
-import type { LogIdentity } from '../../etcd/wal/record-data.ts';
-import { WAL_BYTES } from '../../etcd/wal/segments.ts';
-import { withConfiguredPaths } from '../../host/discovery/same-paths.ts';
-import { otherEtcdManifests } from '../../host/discovery/static-pods.ts';
+import { readLogIdentity } from '../../etcd/wal/read/read-identity.ts';
+import type { LogIdentity } from '../../etcd/wal/records/record-data.ts';
+import { WAL_BYTES } from '../../etcd/wal/records/segments.ts';
+import { findUnresolved } from '../../host/discovery/mismatches/find-unresolved.ts';
+import { withConfiguredPaths } from '../../host/discovery/mismatches/same-paths.ts';
+import { otherEtcdManifests } from '../../host/discovery/pods/static-pods.ts';
 import { findOutdatedDropIn } from '../../host/install/plan-setup.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { BY_HAND_TEXT } from '../advice/commands.ts';
-import { checkPeerNames } from './check-peer-names.ts';
+import { BY_HAND_TEXT } from '../advice/commands/commands.ts';
 import { checkBinary } from './checks/binary.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { checkOfError, fail, ok, skipped, warn, type Check } from './checks/check.ts';
@@ -284,4 +284,41 @@ async function databaseBytesIn(dataDir: string): Promise<number> {
     if (systemCodeOf(error) === 'EACCES') return 0;
     throw error;
   }
+}
+
+const ID = 'etcd.names';
+const HINT =
+  'Correct DNS or /etc/hosts on this host. A restore does not help: the new members need the same names.';
+
+/** Checks that this host resolves the names in the peer URLs of all members. */
+async function checkPeerNames(
+  context: DoctorContext,
+  { process: found, member }: EtcdFacts,
+  signal: AbortSignal,
+): Promise<Check> {
+  const running = found instanceof AgentError ? undefined : found;
+  const members = [context.config.etcd.peerUrls, ...(await urlsOfMembers(context, member, running, signal))];
+  const unresolved = await findUnresolved([...new Set(members.flat())], signal);
+  signal.throwIfAborted();
+  if (unresolved.length === 0) return ok(ID, 'this host resolves the known peer URLs');
+  const text = `this host cannot resolve the names in these peer URLs: ${unresolved.sort().join(', ')}`;
+  if (running?.contained === true) {
+    const doubt = `${text}. etcd runs in a container, which can have another resolver`;
+    return member.quorum === 'yes' ? skipped(ID, doubt) : warn(ID, doubt, HINT);
+  }
+  const isCutOff = members.some((urls) => urls.every((url) => unresolved.includes(url)));
+  return isCutOff ? fail(ID, text, HINT) : warn(ID, text, HINT);
+}
+
+/** `--initial-cluster` is the last choice, because it can name members that were removed. */
+async function urlsOfMembers(
+  { etcd, agent }: DoctorContext,
+  { quorum }: EtcdFacts['member'],
+  running: Exclude<EtcdFacts['process'], AgentError>,
+  signal: AbortSignal,
+): Promise<(readonly string[])[]> {
+  const listed = quorum === 'yes' ? await etcd.members(signal).catch(() => undefined) : undefined;
+  const members = listed?.members ?? agent?.knownMembers ?? [];
+  if (members.length > 0) return members.map(({ peerUrls }) => peerUrls);
+  return running?.settings.initialCluster.map(({ url }) => [url]) ?? [];
 }

@@ -1,6 +1,6 @@
-import { asAgentError, messageOf } from '../../base/agent-error.ts';
-import { isUnanswered, withinTime } from '../../base/within-time.ts';
-import type { HostReport } from '../../formats/doctor-report.ts';
+import { asAgentError, messageOf } from '../../base/errors/agent-error.ts';
+import { isUnanswered, withinTime } from '../../base/time/within-time.ts';
+import type { HostReport } from '../../formats/status/doctor-report.ts';
 import { agentSteps } from './agent-checks.ts';
 import { CHECK_IDS, checkOfError, fail, skipped, unanswered, type Check } from './checks/check.ts';
 import { collectEtcdFacts } from './collect-etcd-facts.ts';

@@ -1,12 +1,16 @@
 import { pathExists } from '../../base/files/directories.ts';
 import { memberDirOf, memberPathsOf } from '../../etcd/data-directory/paths.ts';
 import { isWiped } from '../../etcd/data-directory/wiped.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { parkedPathOf } from '../../host/supervisor/parked-manifest.ts';
 import type { EtcdState, Supervisor } from '../../host/supervisor/supervisor.ts';
-import { explainStoppedEtcd, stoppedEtcdText, type StoppedEtcd } from '../advice/explain-stopped-etcd.ts';
-import type { EmptyStart } from '../assessment/assess-empty-start.ts';
+import {
+  explainStoppedEtcd,
+  stoppedEtcdText,
+  type StoppedEtcd,
+} from '../advice/stopped-etcd/explain-stopped-etcd.ts';
+import type { EmptyStart } from '../assessment/members/assess-empty-start.ts';
 
 /** Finds out why the etcd of this host is not running, and which command helps. */
 export async function findStopCause(

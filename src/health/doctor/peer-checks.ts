@@ -1,11 +1,11 @@
 import { stat } from 'node:fs/promises';
-import { messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { readPemFile } from '../../base/files/input-file.ts';
-import { shellWord } from '../../base/shell-word.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { membersInContainers } from '../../host/supervisor-kinds/container/find-container.ts';
-import type { ClockSample } from '../assessment/clock-offset.ts';
+import type { ClockSample } from '../assessment/members/clock-offset.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './checks/check.ts';
 import { checkClock, checkMembers, checkPeers } from './checks/peers.ts';

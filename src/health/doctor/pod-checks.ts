@@ -1,15 +1,15 @@
 import { basename, dirname, join } from 'node:path';
+import { freeSpaceBytes } from '../../base/disks/free-space.ts';
 import { namesIn, pathExists } from '../../base/files/directories.ts';
-import { freeSpaceBytes } from '../../base/free-space.ts';
 import { listSetAside } from '../../etcd/data-directory/list-set-aside.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import { findNeededFiles } from '../../host/discovery/control-plane-files.ts';
-import { findKeptEtcdctl } from '../../host/discovery/kept-program.ts';
-import { otherEtcdManifests, parkedManifestsIn } from '../../host/discovery/static-pods.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
+import { findNeededFiles } from '../../host/discovery/pods/control-plane-files.ts';
+import { findKeptEtcdctl } from '../../host/discovery/pods/kept-program.ts';
+import { otherEtcdManifests, parkedManifestsIn } from '../../host/discovery/pods/static-pods.ts';
 import { kubeletDropInPath } from '../../host/install/host-files.ts';
 import { commonOptions } from '../../host/supervisor-kinds/common-options.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { etcdctlCommand } from '../advice/etcdctl-command.ts';
+import { etcdctlCommand } from '../advice/commands/etcdctl-command.ts';
 import { ok, skipped, type Check, type CheckId } from './checks/check.ts';
 import {
   checkFounding,

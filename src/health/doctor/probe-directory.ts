@@ -1,13 +1,13 @@
+import { copyFile, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { constants } from 'node:fs';
-import { copyFile, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { lookAt } from '../../base/directory-access.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import { messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
 import { memberDirOf } from '../../etcd/data-directory/paths.ts';
 import { isMountPoint, probeRename } from '../../etcd/data-directory/rename-probe.ts';
-import { nameOfGroup, nameOfUser } from '../../host/discovery/user-names.ts';
+import { nameOfGroup, nameOfUser } from '../../host/discovery/programs/user-names.ts';
 import { realPathOf } from '../../host/procfs/files-below.ts';
-import { readMountOf, type Mount } from './mount-of.ts';
+import { mountAbove, parseMountTable, type MountEntry } from '../../host/procfs/mount-table.ts';
 
 /** Facts about a data or WAL directory. */
 export interface DirectoryFacts {
@@ -88,4 +88,20 @@ async function tryReflink(directory: string): Promise<'shared' | 'copied'> {
     if (systemCodeOf(error) === 'ENOSPC') throw error;
     return 'copied';
   }
+}
+
+/** A mounted file system. */
+type Mount = Pick<MountEntry, 'type' | 'mountPoint' | 'source' | 'readOnly'>;
+
+/** Finds the mount that contains `path`. */
+export function mountOf(mountInfo: string, path: string): Mount | undefined {
+  const found = mountAbove(parseMountTable(mountInfo), path);
+  if (found === undefined) return undefined;
+  const { type, mountPoint, source, readOnly } = found;
+  return { type, mountPoint, source, readOnly };
+}
+
+/** Reads the mounts of this process. A unit with `ProtectSystem=` has its own mounts. */
+async function readMountOf(path: string): Promise<Mount | undefined> {
+  return mountOf(await readFile('/proc/self/mountinfo', 'utf8'), path);
 }

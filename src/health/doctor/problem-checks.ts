@@ -1,5 +1,5 @@
-import { findOwnProblems } from '../advice/find-problems.ts';
-import type { KnownProblem } from '../advice/problem-facts.ts';
+import { findOwnProblems } from '../advice/problems/find-problems.ts';
+import type { KnownProblem } from '../advice/problems/problem-facts.ts';
 import { readVitals } from '../survey/read-vitals.ts';
 import { OFFSITE_TIMEOUT_MS } from './agent-checks.ts';
 import type { Check } from './checks/check.ts';

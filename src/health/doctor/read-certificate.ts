@@ -1,7 +1,7 @@
 import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { stat } from 'node:fs/promises';
-import { messageOf } from '../../base/agent-error.ts';
-import { readTlsFile } from '../../etcd/client/tls-files.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { readTlsFile } from '../../etcd/client/connection/tls-files.ts';
 import { caExpiryMs, certificatesIn, chainExpiryMs, leadsTo } from '../../mesh/certificate-chain.ts';
 import { hasDnsName } from '../../mesh/peer-certificate.ts';
 import type { CertificateFacts } from './checks/certificate.ts';

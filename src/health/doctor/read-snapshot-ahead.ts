@@ -1,7 +1,7 @@
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readLinearizably } from '../../etcd/client/cluster-reads.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { findSnapshotAhead, type SnapshotAhead } from '../advice/find-snapshot-ahead.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { findSnapshotAhead, type SnapshotAhead } from '../advice/actions/find-snapshot-ahead.ts';
 
 /**
  * Returns the snapshot on this host that has more data than the running cluster. Returns `undefined`

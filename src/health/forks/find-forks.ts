@@ -1,11 +1,11 @@
 import type { LogArchive } from '../../backup/archive/log-archive.ts';
 import { hasSameName } from '../../backup/archive/piece-names.ts';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
-import { isReceived } from '../../backup/catalog/ranking.ts';
-import { asAgentError } from '../../base/agent-error.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { withOwnSignal } from '../../base/time-limit.ts';
-import { compareHistories, type CommittedEnd } from '../../formats/history.ts';
+import { isReceived } from '../../backup/catalog/ranking/ranking.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import { withOwnSignal } from '../../base/time/time-limit.ts';
+import { compareHistories, type CommittedEnd } from '../../formats/cluster/history.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import type { HistoryWatch } from './history-watch.ts';

@@ -2,20 +2,20 @@ import { chainOfLog } from '../../backup/archive/choose-start.ts';
 import { compareEnd } from '../../backup/archive/compare-end.ts';
 import type { LogArchive } from '../../backup/archive/log-archive.ts';
 import { chainOf, hasSameName, madeUpOrigin } from '../../backup/archive/piece-names.ts';
-import { isEtcd34, logStartOf } from '../../backup/catalog/base-index.ts';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
-import { canBeLatest } from '../../backup/catalog/grade.ts';
-import { isReceived } from '../../backup/catalog/ranking.ts';
+import { isEtcd34, logStartOf } from '../../backup/catalog/ranking/base-index.ts';
+import { isReceived } from '../../backup/catalog/ranking/ranking.ts';
+import { canBeLatest } from '../../backup/catalog/verify/grade.ts';
 import type { AppliedEntries } from '../../backup/take/backup-context.ts';
-import { messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { lookAt } from '../../base/directory-access.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { orTimeout } from '../../base/time-limit.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { orTimeout } from '../../base/time/time-limit.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import { readOrigin } from '../../etcd/wal/read-beginning.ts';
-import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
+import { readOrigin } from '../../etcd/wal/read/read-beginning.ts';
+import { readLogIdentity } from '../../etcd/wal/read/read-identity.ts';
 import {
   compareHistories,
   historyIdOf,
@@ -26,11 +26,11 @@ import {
   type HistoryAnnouncement,
   type KnownHistories,
   type SnapshotHistory,
-} from '../../formats/history.ts';
-import type { ChainId } from '../../formats/log-piece.ts';
-import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { quorumOfMember } from '../assessment/member-quorum.ts';
+} from '../../formats/cluster/history.ts';
+import type { ChainId } from '../../formats/log/log-piece.ts';
+import { isPointSnapshot } from '../../formats/snapshot/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { quorumOfMember } from '../assessment/members/member-quorum.ts';
 import { historiesAfter, mergeEnded, originToAdopt, recordOfEnd } from '../history/ended-histories.ts';
 import type { LineageStore } from '../history/lineage-store.ts';
 import { readMember } from '../survey/read-member.ts';

@@ -1,18 +1,18 @@
 import { chainName, hasSameName } from '../../backup/archive/piece-names.ts';
 import { chainsIn } from '../../backup/archive/piece-retention.ts';
-import { canBeLatest } from '../../backup/catalog/grade.ts';
+import { canBeLatest } from '../../backup/catalog/verify/grade.ts';
+import { snapshotRelation } from '../../backup/histories/ancestry.ts';
 import { highestRevisionOf } from '../../backup/histories/group-files.ts';
-import type { Generation } from '../../formats/generation.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
 import {
   compareHistories,
   ENDED_WITHOUT_ORIGIN,
   MAX_ENDED_HISTORIES,
   type EndedHistory,
   type KnownHistories,
-} from '../../formats/history.ts';
-import type { PieceSummary, ChainId } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { snapshotRelation } from '../../backup/histories/ancestry.ts';
+} from '../../formats/cluster/history.ts';
+import type { PieceSummary, ChainId } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 
 // Decides which histories have ended, and what the present one is called. Pure.
 

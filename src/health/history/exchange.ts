@@ -1,7 +1,7 @@
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import type { Generation, MemberIdentity } from '../../formats/generation.ts';
-import type { PeerParams } from '../../formats/peer-methods.ts';
+import type { Generation, MemberIdentity } from '../../formats/cluster/generation.ts';
+import type { PeerParams } from '../../formats/methods/peer-methods.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 
 type Exchanged = PeerParams<'generation.exchange'>;

@@ -1,4 +1,4 @@
-import type { Generation } from '../../formats/generation.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
 
 /** An operation, with the cluster that it found if that is known. */
 export interface PlacedOperation {

@@ -1,4 +1,4 @@
-import type { Generation, MemberIdentity } from '../../formats/generation.ts';
+import type { Generation, MemberIdentity } from '../../formats/cluster/generation.ts';
 
 /** How the data of a member relates to the known restores. */
 export type HistoryStatus =

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import type { Lineage } from '../../backup/catalog/ranking.ts';
+import type { Lineage } from '../../backup/catalog/ranking/ranking.ts';
+import { snapshotRelation, type SnapshotPosition } from '../../backup/histories/ancestry.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { copyFromPeer, requireStateFile, setAsideCommand } from '../../base/files/state-file.ts';
 import {
@@ -8,10 +9,9 @@ import {
   type KnownMember,
   type LineageRecord,
   type MemberIdentity,
-} from '../../formats/generation.ts';
-import { openHistories, type EndedHistory, type KnownHistories } from '../../formats/history.ts';
-import type { UndoDecision } from '../../formats/restore-plan.ts';
-import { snapshotRelation, type SnapshotPosition } from '../../backup/histories/ancestry.ts';
+} from '../../formats/cluster/generation.ts';
+import { openHistories, type EndedHistory, type KnownHistories } from '../../formats/cluster/history.ts';
+import type { UndoDecision } from '../../formats/recovery/plan.ts';
 import { mergeGenerations, withoutOperations } from './merge-generations.ts';
 
 /** A generation whose parent cluster is known. */

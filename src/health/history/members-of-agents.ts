@@ -1,4 +1,4 @@
-import type { Generation, MemberIdentity } from '../../formats/generation.ts';
+import type { Generation, MemberIdentity } from '../../formats/cluster/generation.ts';
 
 export type MemberOfAgent = MemberIdentity & { readonly agent: string };
 

@@ -1,4 +1,4 @@
-import type { Generation } from '../../formats/generation.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
 import { inHistoryOrder } from './history-order.ts';
 
 /** The oldest generations are dropped beyond this number, so that peers cannot fill the disk. */

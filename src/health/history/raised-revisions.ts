@@ -1,5 +1,5 @@
-import type { Generation } from '../../formats/generation.ts';
 import { ancestorsOf, type SnapshotPosition } from '../../backup/histories/ancestry.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
 
 /**
  * Returns how many revisions of a cluster after the snapshot contain no writes, because restores skipped them. A restore

@@ -1,4 +1,4 @@
-import type { Generation } from '../../formats/generation.ts';
+import type { Generation } from '../../formats/cluster/generation.ts';
 
 /** What happened after an operation. Only the newest one can be undone. */
 export type Successor =

@@ -1,9 +1,9 @@
-import type { Verifier } from '../../backup/catalog/verifier.ts';
-import { messageOf } from '../../base/agent-error.ts';
+import type { Verifier } from '../../backup/catalog/verify/verifier.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { databaseIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
-import { PutKeys } from '../../etcd/wal/put-keys.ts';
-import { followWal } from '../../etcd/wal/read-wal.ts';
-import type { LostKeys } from '../../formats/lost-keys.ts';
+import { PutKeys } from '../../etcd/wal/read/put-keys.ts';
+import { followWal } from '../../etcd/wal/read/read-wal.ts';
+import type { LostKeys } from '../../formats/recovery/lost-keys.ts';
 
 interface Source {
   readonly files: MemberPaths;

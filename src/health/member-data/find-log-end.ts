@@ -1,10 +1,10 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { copyUnchanged } from '../../backup/take/copy-database.ts';
 import type { BackupContext } from '../../backup/take/backup-context.ts';
+import { copyUnchanged } from '../../backup/take/copy-database.ts';
 import { databaseIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
-import { WAL_BYTES } from '../../etcd/wal/segments.ts';
-import type { ReplayedLog } from '../../formats/host-facts.ts';
+import { WAL_BYTES } from '../../etcd/wal/records/segments.ts';
+import type { ReplayedLog } from '../../formats/recovery/host-facts.ts';
 import { openScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
 
 interface Source extends Pick<BackupContext, 'verifier' | 'applyLog' | 'catalog' | 'threadProgram'> {

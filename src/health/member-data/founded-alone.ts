@@ -3,11 +3,11 @@ import { pathExists } from '../../base/files/directories.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
 import { databaseIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
-import { readMembership } from '../../etcd/mvcc/membership.ts';
-import { isRequestAfter, readFounding } from '../../etcd/wal/read-beginning.ts';
-import { readLogIdentity } from '../../etcd/wal/read-identity.ts';
-import type { StoredMember } from '../../formats/etcd-member.ts';
-import type { LineageRecord } from '../../formats/generation.ts';
+import { readMembership } from '../../etcd/mvcc/buckets/membership.ts';
+import { isRequestAfter, readFounding } from '../../etcd/wal/read/read-beginning.ts';
+import { readLogIdentity } from '../../etcd/wal/read/read-identity.ts';
+import type { StoredMember } from '../../formats/cluster/etcd-member.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
 import { findLogStart } from './refilled-log.ts';
 
 export interface ConfiguredMember {

@@ -1,6 +1,6 @@
-import type { Membership } from '../../etcd/mvcc/membership.ts';
-import type { LogTail } from '../../etcd/wal/log-tail.ts';
-import { parseEtcdMember } from '../../formats/etcd-member.ts';
+import type { Membership } from '../../etcd/mvcc/buckets/membership.ts';
+import type { LogTail } from '../../etcd/wal/read/log-tail.ts';
+import { parseEtcdMember } from '../../formats/cluster/etcd-member.ts';
 
 interface LogOfMember {
   readonly tail: Pick<LogTail, 'configuration' | 'changes'>;

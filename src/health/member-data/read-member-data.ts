@@ -1,22 +1,22 @@
-import type { Verifier } from '../../backup/catalog/verifier.ts';
-import { messageOf } from '../../base/agent-error.ts';
+import type { Verifier } from '../../backup/catalog/verify/verifier.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
+import { readMetaPages, sameMeta } from '../../etcd/bbolt/meta-pages.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
 import { databaseIn, snapDirIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
 import { isWiped, wipedText } from '../../etcd/data-directory/wiped.ts';
-import type { KeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
-import type { Membership } from '../../etcd/mvcc/membership.ts';
-import { LogTail, type TailStart } from '../../etcd/wal/log-tail.ts';
-import { readPositionOfData } from '../../etcd/wal/member-position.ts';
-import { readLogBeginning, type LogBeginning } from '../../etcd/wal/read-beginning.ts';
-import { followWal, type WalFacts } from '../../etcd/wal/read-wal.ts';
-import { readNewestConfiguration } from '../../etcd/wal/snapshot-files.ts';
-import { hasLog } from '../../etcd/wal/wal-entries.ts';
-import type { HostFacts } from '../../formats/host-facts.ts';
+import type { KeyspaceFacts } from '../../etcd/mvcc/buckets/keyspace-facts.ts';
+import type { Membership } from '../../etcd/mvcc/buckets/membership.ts';
+import { LogTail, type TailStart } from '../../etcd/wal/read/log-tail.ts';
+import { readPositionOfData } from '../../etcd/wal/read/member-position.ts';
+import { readLogBeginning, type LogBeginning } from '../../etcd/wal/read/read-beginning.ts';
+import { followWal, type WalFacts } from '../../etcd/wal/read/read-wal.ts';
+import { readNewestConfiguration } from '../../etcd/wal/read/snapshot-files.ts';
+import { hasLog } from '../../etcd/wal/records/wal-entries.ts';
+import type { HostFacts } from '../../formats/recovery/host-facts.ts';
 import { isFoundedAlone, type ConfiguredMember } from './founded-alone.ts';
 import { lastMembers } from './last-members.ts';
-import { readLiveFacts } from './read-live-facts.ts';
 
 type MemberData = NonNullable<HostFacts['data']>;
 
@@ -176,4 +176,29 @@ function dataOf({ log, tail, revision, database, members }: Counted): MemberData
     ...(authIndex === undefined ? {} : { authIndex }),
     members: [...members],
   };
+}
+
+type Reader = Pick<Verifier, 'readFactsAndMembers'>;
+
+interface LastRead {
+  readonly path: string;
+  readonly meta: Awaited<ReturnType<typeof readMetaPages>>;
+  readonly facts: KeyspaceFacts;
+}
+
+const lastReads = new WeakMap<Reader, LastRead>();
+
+/**
+ * Reads the facts from the database of a running member. A read starts a thread, so the result is used again until etcd
+ * commits a transaction.
+ *
+ * @throws {AgentError} The errors of `readMetaPages` and `Verifier.readFactsAndMembers`.
+ */
+async function readLiveFacts(path: string, reader: Reader, signal: AbortSignal): Promise<KeyspaceFacts> {
+  const meta = await readMetaPages(path);
+  const last = lastReads.get(reader);
+  if (last?.path === path && sameMeta(last.meta, meta)) return last.facts;
+  const { facts } = await reader.readFactsAndMembers(path, signal);
+  lastReads.set(reader, { path, meta, facts });
+  return facts;
 }

@@ -1,5 +1,5 @@
-import { readLogStart, type LogStart } from '../../etcd/wal/read-start.ts';
-import type { LineageRecord } from '../../formats/generation.ts';
+import { readLogStart, type LogStart } from '../../etcd/wal/read/read-start.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
 
 // A wiped member can start with its old ID, vote, and get the log of the next leader. Such a log is
 // refilled: it has the history of the cluster, but can lack writes that the member acknowledged.

@@ -1,5 +1,9 @@
-import { MAX_DISPUTES, type MemberDispute, type MemberRevision } from '../../formats/member-agreement.ts';
-import { isAbout } from '../../formats/member-dispute.ts';
+import {
+  MAX_DISPUTES,
+  type MemberDispute,
+  type MemberRevision,
+} from '../../formats/cluster/member-agreement.ts';
+import { isAbout } from '../../formats/snapshot/member-dispute.ts';
 
 // Decides from the revisions of the members after one entry which of them are disputed. Pure.
 

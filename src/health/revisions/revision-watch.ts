@@ -3,10 +3,10 @@ import { RevisionTrail, type RevisionSample } from '../../backup/archive/revisio
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import type { Peers } from '../../backup/take/ask-members.ts';
 import { contradictionText } from '../../backup/take/compare-hashes.ts';
-import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { orTimeout } from '../../base/time-limit.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { orTimeout } from '../../base/time/time-limit.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readLinearizably } from '../../etcd/client/cluster-reads.ts';
 import type {
@@ -14,10 +14,10 @@ import type {
   MemberRevision,
   RevisionAnswer,
   RevisionQuestion,
-} from '../../formats/member-agreement.ts';
-import { disputeOfSnapshot } from '../../formats/member-dispute.ts';
-import { contradictionOf } from '../../formats/snapshot-dispute.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+} from '../../formats/cluster/member-agreement.ts';
+import { disputeOfSnapshot } from '../../formats/snapshot/member-dispute.ts';
+import { contradictionOf } from '../../formats/snapshot/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { LineageStore } from '../history/lineage-store.ts';
 import {
   areComparable,

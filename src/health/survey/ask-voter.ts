@@ -1,6 +1,6 @@
-import type { MemberIdentity } from '../../formats/generation.ts';
-import type { MemberFacts } from '../../formats/membership.ts';
-import { quorumOfMember } from '../assessment/member-quorum.ts';
+import type { MemberIdentity } from '../../formats/cluster/generation.ts';
+import type { MemberFacts } from '../../formats/recovery/membership.ts';
+import { quorumOfMember } from '../assessment/members/member-quorum.ts';
 import type { Planner } from './collect-facts.ts';
 
 /** The answer of a host whose member has just served a linearizable read. */

@@ -1,14 +1,14 @@
 import type { LogSource } from '../../backup/pieces/log-source.ts';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { mismatchOf } from '../../base/key-mismatch.ts';
-import type { HostFacts } from '../../formats/host-facts.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import { mismatchOf } from '../../base/errors/key-mismatch.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { HostFacts } from '../../formats/recovery/host-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
-import { findSnapshotAhead } from '../advice/find-snapshot-ahead.ts';
-import { findMemberAhead } from '../advice/restore-lost-data.ts';
-import type { SilentHost } from '../assessment/evidence.ts';
-import { quorumOfMember } from '../assessment/member-quorum.ts';
-import { urlsToProbe } from '../assessment/other-members.ts';
+import { findSnapshotAhead } from '../advice/actions/find-snapshot-ahead.ts';
+import { findMemberAhead } from '../advice/actions/restore-lost-data.ts';
+import type { SilentHost } from '../assessment/members/evidence.ts';
+import { quorumOfMember } from '../assessment/members/member-quorum.ts';
+import { urlsToProbe } from '../assessment/members/other-members.ts';
 import { withoutOperations } from '../history/merge-generations.ts';
 
 export interface Planner {

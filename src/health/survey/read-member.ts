@@ -1,11 +1,11 @@
-import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { isAnswer, readMembers } from '../../etcd/client/cluster-reads.ts';
-import { isLearnerRefusal } from '../../etcd/client/grpc-failure.ts';
-import type { MemberStatus } from '../../etcd/client/maintenance.ts';
+import { isLearnerRefusal } from '../../etcd/client/connection/grpc-failure.ts';
+import type { MemberStatus } from '../../etcd/client/grpc-calls/maintenance.ts';
 import { readQuorum } from '../../etcd/client/read-quorum.ts';
-import type { MemberSeen } from '../../formats/host-facts.ts';
-import type { RunningMember } from '../../formats/running-member.ts';
+import type { RunningMember } from '../../formats/cluster/running-member.ts';
+import type { MemberSeen } from '../../formats/recovery/host-facts.ts';
 
 export interface MemberReading {
   readonly status: MemberStatus;

@@ -1,15 +1,15 @@
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { MAX_SECRET_BYTES, readUpTo, withoutByteOrderMark } from '../../base/files/input-file.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { readMembers } from '../../etcd/client/cluster-reads.ts';
-import { presentEndpoint } from '../../etcd/client/endpoint.ts';
-import { idToHex } from '../../etcd/client/wire-numbers.ts';
-import type { FenceStatus } from '../../formats/control.ts';
-import type { HostVitals, MemberVitals } from '../../formats/host-vitals.ts';
-import type { Config } from '../../host/config/config-schema.ts';
-import { findKeptEtcdctl } from '../../host/discovery/kept-program.ts';
+import { presentEndpoint } from '../../etcd/client/connection/endpoint.ts';
+import { idToHex } from '../../etcd/client/grpc-calls/wire-numbers.ts';
+import type { FenceStatus } from '../../formats/methods/control.ts';
+import type { HostVitals, MemberVitals } from '../../formats/status/host-vitals.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
+import { findKeptEtcdctl } from '../../host/discovery/pods/kept-program.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { isNearlyFull } from '../advice/space-problems.ts';
+import { isNearlyFull } from '../advice/problems/space-problems.ts';
 import type { MemberReading } from './read-member.ts';
 
 /** Where the vitals of a host come from. Only a running agent knows the optional ones. */

@@ -1,7 +1,7 @@
-import type { HostFacts, ReplayedLog } from '../../formats/host-facts.ts';
+import type { HostFacts, ReplayedLog } from '../../formats/recovery/host-facts.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { ClusterAssessment } from '../assessment/assess-cluster.ts';
-import type { MemberLog } from '../assessment/member-logs.ts';
+import type { MemberLog } from '../assessment/members/member-logs.ts';
 
 /** The plan does not wait longer for an exact number. */
 const TIMEOUT_MS = 20_000;

@@ -1,8 +1,13 @@
 import { createReadStream } from 'node:fs';
-import { jsonIfValid, writtenByNewer } from '../../base/stored-json.ts';
-import { asWritten } from '../../formats/as-written.ts';
-import { AUDIT_VERSION, auditRecord, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
-import { canonicalJson, canonicalSha256 } from '../../formats/canonical-json.ts';
+import { jsonIfValid, writtenByNewer } from '../../base/encodings/stored-json.ts';
+import { asWritten } from '../../formats/earlier-releases/as-written.ts';
+import { canonicalJson, canonicalSha256 } from '../../formats/fields/canonical-json.ts';
+import {
+  AUDIT_VERSION,
+  auditRecord,
+  type AuditHead,
+  type AuditRecord,
+} from '../../formats/host/audit-record.ts';
 
 /** The predecessor of the first line. */
 export const BEGINNING: Pick<AuditHead, 'seq' | 'sha256'> = { seq: 0, sha256: '0'.repeat(64) };

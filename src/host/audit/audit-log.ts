@@ -1,13 +1,13 @@
 import { access, constants, open } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { renameDurably, syncDirectory, writeTextDurably } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import type { Log } from '../../base/log/log.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import type { AuditEvent, AuditHead, AuditRecord } from '../../formats/audit-record.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { AuditEvent, AuditHead, AuditRecord } from '../../formats/host/audit-record.ts';
 import { auditHeadPath, auditPath, findAuditFiles, fullAuditPath } from './audit-files.ts';
 import { auditLineOf, sealRecord } from './audit-line.ts';
 import { AuditTally, type AuditCounts } from './audit-tally.ts';

@@ -1,5 +1,5 @@
-import { parseAuditEvent, type AuditRecord } from '../../formats/audit-record.ts';
-import { hookName, operationEnd, type HookName, type OperationEnd } from '../../formats/restore-journal.ts';
+import { parseAuditEvent, type AuditRecord } from '../../formats/host/audit-record.ts';
+import { hookName, operationEnd, type HookName, type OperationEnd } from '../../formats/recovery/journal.ts';
 
 /** Totals from the audit log of a host. They survive restarts of the agent. */
 export interface AuditCounts {

@@ -1,5 +1,5 @@
 import { createHash, type Hash } from 'node:crypto';
-import type { AuditHead, AuditRecord } from '../../formats/audit-record.ts';
+import type { AuditHead, AuditRecord } from '../../formats/host/audit-record.ts';
 import { BEGINNING, readLine, type ReadLine, type RawLine } from './audit-line.ts';
 
 /** A place where the log differs from what the agent wrote. */

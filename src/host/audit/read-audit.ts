@@ -1,6 +1,6 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { formatTooNew, readStateFile } from '../../base/files/state-file.ts';
-import { auditHeadFile, type AuditHead, type AuditRecord } from '../../formats/audit-record.ts';
+import { auditHeadFile, type AuditHead, type AuditRecord } from '../../formats/host/audit-record.ts';
 import { auditHeadPath } from './audit-files.ts';
 import { readRawLines } from './audit-line.ts';
 import type { ChainCheck } from './chain-check.ts';

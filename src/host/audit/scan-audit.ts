@@ -1,8 +1,8 @@
 import { stat } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { fileFingerprint } from '../../base/files/file-fingerprint.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
-import type { AuditHead } from '../../formats/audit-record.ts';
+import type { AuditHead } from '../../formats/host/audit-record.ts';
 import { auditPath, findAuditFiles } from './audit-files.ts';
 import { BEGINNING } from './audit-line.ts';
 import { AuditTally } from './audit-tally.ts';

@@ -1,4 +1,4 @@
-import type { AuditHead } from '../../formats/audit-record.ts';
+import type { AuditHead } from '../../formats/host/audit-record.ts';
 import { ChainCheck, type AuditFinding } from './chain-check.ts';
 import { readAudit } from './read-audit.ts';
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Signers } from '../../formats/signers.ts';
+import type { Signers } from '../../formats/agents/signers.ts';
 import { readSigners, writeSigners } from './signers-file.ts';
 import { mergeSigners, NO_SIGNERS } from './signers.ts';
 

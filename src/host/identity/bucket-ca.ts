@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { readPemFile } from '../../base/files/input-file.ts';
-import { MAX_CA_CHARS } from '../../formats/offsite/portable-offsite.ts';
+import { MAX_CA_CHARS } from '../../formats/agents/portable-offsite.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 

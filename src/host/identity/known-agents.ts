@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
+import { writtenByNewer } from '../../base/encodings/stored-json.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
-import { writtenByNewer } from '../../base/stored-json.ts';
-import { MAX_LIST_CHARS } from '../../formats/new-host.ts';
+import { MAX_LIST_CHARS } from '../../formats/agents/new-host.ts';
 
 /** An agent of this etcd cluster, as the file `agents.pem` records it. */
 export interface KnownAgent {

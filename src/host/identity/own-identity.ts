@@ -1,9 +1,9 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { dirname, join } from 'node:path';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { readTextIfPresent, writeTextDurably } from '../../base/files/durable-file.ts';
 import { copyFromPeer, formatTooNew, setAsideCommand, unusableState } from '../../base/files/state-file.ts';
-import { shellWord } from '../../base/shell-word.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
 import { formatAgents, parseAgents, type KnownAgent } from './known-agents.ts';
 
 /** The key of an agent and the agents that it knows, without a CA. */

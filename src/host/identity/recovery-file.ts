@@ -1,8 +1,8 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { parseStoredJson } from '../../base/encodings/stored-json.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
-import { parseStoredJson } from '../../base/stored-json.ts';
-import { signersFile, type Signers } from '../../formats/signers.ts';
+import { signersFile, type Signers } from '../../formats/agents/signers.ts';
 
 // The reader finds its parts by these texts, so they must never change.
 const FIRST_LINE = '# Recovery file of ';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { requireStateFile, startWithout } from '../../base/files/state-file.ts';
-import { signersFile, type Signers } from '../../formats/signers.ts';
+import { signersFile, type Signers } from '../../formats/agents/signers.ts';
 
 function pathOf(stateDir: string): string {
   return join(stateDir, 'signers.json');

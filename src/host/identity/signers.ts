@@ -1,4 +1,4 @@
-import { MAX_SIGNERS, type Distrust, type Signers } from '../../formats/signers.ts';
+import { MAX_SIGNERS, type Distrust, type Signers } from '../../formats/agents/signers.ts';
 
 /** A host, and its key if the agents know each other by their keys. */
 export type Signer = Pick<Distrust, 'name' | 'certificateSha256'>;

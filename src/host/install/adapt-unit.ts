@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { InstallInput } from './install-input.ts';
 
 /** The first line of a unit file that `lifeboat install` wrote. The .deb's preinst looks for it. */

@@ -1,10 +1,10 @@
 import { stat } from 'node:fs/promises';
 import { pathExists } from '../../base/files/directories.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
-import { runCheckedCommand, runCommand } from '../../base/run-command.ts';
-import type { Config } from '../config/config-schema.ts';
-import { showUnit } from '../discovery/show-unit.ts';
-import { nameOfUser } from '../discovery/user-names.ts';
+import { runCheckedCommand, runCommand } from '../../base/processes/run-command.ts';
+import type { Config } from '../config/sections/config-schema.ts';
+import { nameOfUser } from '../discovery/programs/user-names.ts';
+import { showUnit } from '../discovery/systemd/show-unit.ts';
 import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
 import { agentDropInPath } from './host-files.ts';
 

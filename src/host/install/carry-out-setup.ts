@@ -1,9 +1,9 @@
 import { constants } from 'node:fs';
 import { chmod, chown, open, stat } from 'node:fs/promises';
-import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { removeDurably, writeTextDurably } from '../../base/files/durable-file.ts';
-import { runCommand } from '../../base/run-command.ts';
+import { runCommand } from '../../base/processes/run-command.ts';
 import type { AgentAccount } from './agent-account.ts';
 import { makeConfigDirectory, writeInstallation } from './install.ts';
 import { setupChangesAgent, setupInstalls, type SetupPlan } from './plan-setup.ts';

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { lstat } from 'node:fs/promises';
-import { systemCodeOf } from '../../base/agent-error.ts';
+import { hashFile } from '../../base/encodings/hash-file.ts';
+import { systemCodeOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
-import { hashFile } from '../../base/hash-file.ts';
 import type { InstallFile } from './install-layout.ts';
 
 /** How an installation changes a file. `unknown` if this user cannot read the file. */

@@ -1,5 +1,5 @@
-import { asAgentError } from '../../base/agent-error.ts';
-import { runCommand } from '../../base/run-command.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { runCommand } from '../../base/processes/run-command.ts';
 
 /** What the agent uses if the host has it. Some long-term distributions do not. */
 export interface HostAbilities {

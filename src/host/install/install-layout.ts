@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { agentUnitText, polkitRuleText, serviceUnitText } from './adapt-unit.ts';
 import type { InstallInput } from './install-input.ts';
 

@@ -1,10 +1,10 @@
 import { chmod, chown, mkdir } from 'node:fs/promises';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { removeDurably } from '../../base/files/durable-file.ts';
-import { runCheckedCommand } from '../../base/run-command.ts';
-import type { InstalledRecord } from '../../formats/installed-record.ts';
+import { runCheckedCommand } from '../../base/processes/run-command.ts';
+import type { InstalledRecord } from '../../formats/host/installed-record.ts';
 import { recordPath, type InstallFile } from './install-layout.ts';
 import { changesAnything, readRecord, type InstallPlan } from './plan-install.ts';
 import { createSystemUser, debianPackageInstalled, runningAgents, systemctl } from './service-manager.ts';

@@ -1,8 +1,8 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { requireStateFile, setAsideCommand } from '../../base/files/state-file.ts';
-import { shellWord } from '../../base/shell-word.ts';
-import { installedRecord, type InstalledRecord } from '../../formats/installed-record.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { installedRecord, type InstalledRecord } from '../../formats/host/installed-record.ts';
 import { installedPrefixOf } from './adapt-unit.ts';
 import { compareFile, type FileChange } from './compare-file.ts';
 import { checkInput, type InstallInput } from './install-input.ts';

@@ -1,14 +1,15 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { CONFIG_DIRECTORY } from '../../base/files/config-directory.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { readTextIfPresent } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
-import { isYetToBeMade } from '../../etcd/client/tls-files.ts';
+import { isYetToBeMade } from '../../etcd/client/connection/tls-files.ts';
 import { directoriesOf } from '../../etcd/data-directory/paths.ts';
-import type { Config } from '../config/config-schema.ts';
+import type { Config } from '../config/sections/config-schema.ts';
 import { configuredKind } from '../supervisor-kinds/configured-kind.ts';
+import { installedPrefixOf } from './adapt-unit.ts';
 import { accountOfEtcd, canRead, ROOT, runsAsRootByChoice, type AgentAccount } from './agent-account.ts';
 import { compareFile, type FileChange } from './compare-file.ts';
 import { findFilesOfInit } from './files-of-init.ts';
@@ -22,9 +23,8 @@ import {
   writableRoots,
 } from './host-files.ts';
 import type { InstallFile } from './install-layout.ts';
-import { npmPackageOf, prefixOf } from './npm-package.ts';
-import { changesAnything } from './plan-install.ts';
-import { planNpmInstall, type NpmInstall } from './plan-npm-install.ts';
+import { NPM_COPY_PREFIX, npmPackageOf, prefixOf, readNpmPackage } from './npm-package.ts';
+import { changesAnything, planInstall, type InstallPlan } from './plan-install.ts';
 import { readTemplates } from './read-distribution.ts';
 import { hasSystemd } from './service-manager.ts';
 
@@ -274,4 +274,39 @@ function withParents(path: string): string[] {
 /** The .deb and the tarball have the templates beside the program, an npm package has them beside `dist/`. */
 function templatesOf(programFile: string): string {
   return join(npmPackageOf(programFile) ?? dirname(programFile), 'systemd');
+}
+
+/** In the order in which systemd searches them. */
+const UNIT_DIRECTORIES = ['/etc', '/usr/local/lib', '/usr/lib', '/lib'].map((top) => `${top}/systemd/system`);
+
+/** What a program from npm must install before the agent can run. Empty for the .deb and the tarball. */
+interface NpmInstall {
+  readonly installation?: InstallPlan;
+  /** A unit of the agent from a package or from the operator. It stays, and starts its own program. */
+  readonly otherUnit?: string;
+}
+
+/**
+ * Plans what a package would install: the program, its units, the drop-ins for etcd and the polkit rule. Changes nothing.
+ *
+ * @throws {AgentError} as `readNpmPackage` and `planInstall`.
+ */
+async function planNpmInstall(programFile: string, signal: AbortSignal): Promise<NpmInstall> {
+  const root = npmPackageOf(programFile);
+  if (root === undefined) return {};
+  const otherUnit = await findOtherUnit();
+  if (otherUnit !== undefined) return { otherUnit };
+  // As in the .deb. For another unit or user, the setup adds files to these.
+  const input = { prefix: NPM_COPY_PREFIX, unit: 'etcd.service', user: 'etcd' };
+  const plan = await planInstall(await readNpmPackage(root), input, signal);
+  return { installation: { ...plan, createsUser: false } };
+}
+
+async function findOtherUnit(): Promise<string | undefined> {
+  for (const directory of UNIT_DIRECTORIES) {
+    const path = `${directory}/lifeboat.service`;
+    const text = await readTextIfPresent(path);
+    if (text !== undefined) return installedPrefixOf(text) === NPM_COPY_PREFIX ? undefined : path;
+  }
+  return undefined;
 }

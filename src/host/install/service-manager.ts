@@ -1,6 +1,6 @@
-import { asAgentError } from '../../base/agent-error.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
-import { runCheckedCommand, runCommand } from '../../base/run-command.ts';
+import { runCheckedCommand, runCommand } from '../../base/processes/run-command.ts';
 
 const TIMEOUT_MS = 60_000;
 /** The unit of the agent allows 10 minutes to start, when it resumes a restore, and 2.5 minutes to stop. */

@@ -1,11 +1,11 @@
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError, systemCodeOf } from '../../base/errors/agent-error.ts';
 import { namesIn, pathExists } from '../../base/files/directories.ts';
 import { removeDurably } from '../../base/files/durable-file.ts';
-import type { InstalledRecord } from '../../formats/installed-record.ts';
-import { readKubelet } from '../discovery/kubelet.ts';
-import { parkedManifestsIn } from '../discovery/static-pods.ts';
+import type { InstalledRecord } from '../../formats/host/installed-record.ts';
+import { readKubelet } from '../discovery/pods/kubelet.ts';
+import { parkedManifestsIn } from '../discovery/pods/static-pods.ts';
 import { parkedPathOf } from '../supervisor/parked-manifest.ts';
 import { findFilesOfInit } from './files-of-init.ts';
 import { COMPILE_CACHE, recordPath } from './install-layout.ts';

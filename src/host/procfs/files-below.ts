@@ -1,8 +1,8 @@
 import type { Stats } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { systemCodeOf } from '../../base/agent-error.ts';
-import { lookAt } from '../../base/directory-access.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import { systemCodeOf } from '../../base/errors/agent-error.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { fileLocationOf, mountsOf, type FileLocation } from './mount-table.ts';
 

@@ -1,5 +1,5 @@
 import { readdirSync, readlinkSync } from 'node:fs';
-import { systemCodeOf } from '../../base/agent-error.ts';
+import { systemCodeOf } from '../../base/errors/agent-error.ts';
 import { processIds } from './process-identity.ts';
 
 /** A link in /proc/PID/fd, and the file that it names. */

@@ -1,8 +1,8 @@
 import { readlinkSync } from 'node:fs';
 import { lstat, readFile, readlink, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
-import { systemCodeOf, AgentError, messageOf } from '../../base/agent-error.ts';
-import { lookAt } from '../../base/directory-access.ts';
+import { lookAt } from '../../base/disks/directory-access.ts';
+import { systemCodeOf, AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import {
   fileIdentity,
   isBelowAny,

@@ -1,5 +1,5 @@
 import { readFile, readdir } from 'node:fs/promises';
-import { systemCodeOf } from '../../base/agent-error.ts';
+import { systemCodeOf } from '../../base/errors/agent-error.ts';
 
 /** Identifies one process permanently. The kernel reuses a process ID after the process exits. */
 export interface ProcessIdentity {

@@ -1,4 +1,4 @@
-import type { Config } from '../config/config-schema.ts';
+import type { Config } from '../config/sections/config-schema.ts';
 import { commandKind } from './command/command-kind.ts';
 import { containerKind, withContainer } from './container/container-kind.ts';
 import { noneKind } from './none/none-kind.ts';

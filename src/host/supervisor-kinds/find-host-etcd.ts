@@ -1,5 +1,10 @@
-import { findEtcd, fullUnitName, type DiscoveryOptions, type EtcdTarget } from '../discovery/find-etcd.ts';
-import type { FoundEtcd } from '../discovery/found-etcd.ts';
+import type { FoundEtcd } from '../discovery/launch/found-etcd.ts';
+import {
+  findEtcd,
+  fullUnitName,
+  type DiscoveryOptions,
+  type EtcdTarget,
+} from '../discovery/member/find-etcd.ts';
 import { etcdOfNamedContainer, withContainerOf } from './container/find-container.ts';
 
 /** Like `findEtcd`, and also asks the engine of a container. @throws {AgentError} As `findEtcd`. */

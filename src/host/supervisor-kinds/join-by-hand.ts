@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { shellCommand } from '../../base/shell-word.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { shellCommand } from '../../base/text/shell-word.ts';
 import { memberDirOf } from '../../etcd/data-directory/paths.ts';
 import type { HostSections } from './supervisor-kind.ts';
 

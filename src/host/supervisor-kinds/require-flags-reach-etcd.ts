@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
-import type { EtcdLaunch } from '../discovery/launch.ts';
-import { passesArguments } from '../discovery/passes-arguments.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { EtcdLaunch } from '../discovery/launch/launch.ts';
+import { passesArguments } from '../discovery/programs/passes-arguments.ts';
 
 /** Programs that run their arguments as a command. Settings that are added at the end, or at the beginning, get lost. */
 const WRAPPERS = new Set(

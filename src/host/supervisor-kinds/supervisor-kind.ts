@@ -1,9 +1,9 @@
-import type { Config } from '../config/config-schema.ts';
-import type { NextStart } from '../discovery/check-next-start.ts';
-import type { EtcdTarget } from '../discovery/find-etcd.ts';
-import type { KeptProgram } from '../discovery/kept-program.ts';
-import type { EtcdLaunch } from '../discovery/launch.ts';
-import type { OtherUser } from '../discovery/other-user.ts';
+import type { Config } from '../config/sections/config-schema.ts';
+import type { EtcdLaunch } from '../discovery/launch/launch.ts';
+import type { EtcdTarget } from '../discovery/member/find-etcd.ts';
+import type { NextStart } from '../discovery/mismatches/check-next-start.ts';
+import type { KeptProgram } from '../discovery/pods/kept-program.ts';
+import type { OtherUser } from '../discovery/programs/other-user.ts';
 import type { Fence } from '../supervisor/hold-file.ts';
 import type { Supervisor, SupervisorContext } from '../supervisor/supervisor.ts';
 

@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
 
 /**
  * All that the agent changes in the unit of etcd, with the arguments of systemctl. Where polkit cannot allow this for

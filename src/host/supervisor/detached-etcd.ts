@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { identifyProcess, isAlive, type ProcessIdentity, sendSignal } from '../procfs/process-identity.ts';
 
 /** An etcd process that survives the agent. */

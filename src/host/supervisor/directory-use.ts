@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { describeUsers, processesUsing, type FileUser } from '../procfs/open-files.ts';
 
 const DEFAULT_TIMEOUT_MS = 1000;

@@ -2,7 +2,7 @@ import { dirname } from 'node:path';
 import { removeDurably, syncDirectory, writeTextDurably } from '../../base/files/durable-file.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
 import { keepIfUnusable, readStateFile } from '../../base/files/state-file.ts';
-import { holdRecord, type HoldRecord } from '../../formats/supervisor-records.ts';
+import { holdRecord, type HoldRecord } from '../../formats/host/supervisor-records.ts';
 
 /** The owner of a hold whose file cannot be understood. */
 export const UNKNOWN_OPERATION = 'unknown';

@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { AgentError } from '../../base/agent-error.ts';
-import { runCommand } from '../../base/run-command.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { runCommand } from '../../base/processes/run-command.ts';
 
 /** Checks that a program exists and is executable. @throws {AgentError} `SUPERVISOR_FAILED` */
 export async function requireProgram(command: readonly string[], signal: AbortSignal): Promise<void> {

@@ -1,6 +1,6 @@
 import { mkdir, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
+import { AgentError, systemCodeOf } from '../../base/errors/agent-error.ts';
 
 /** The statfs(2) types of `tmpfs` and `ramfs`. */
 const MEMORY_FILE_SYSTEMS = [0x01021994, 0x858458f6];

@@ -1,4 +1,4 @@
-import { OneAtATime } from '../../base/one-at-a-time.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
 import type { HoldFile, Fence } from './hold-file.ts';
 import type { SupervisorContext } from './supervisor.ts';
 

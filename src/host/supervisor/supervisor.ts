@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type { Fence } from './hold-file.ts';
 
 /** The state of the local etcd as its supervisor reports it. */

@@ -1,9 +1,9 @@
 import { request } from 'node:http';
-import { systemCodeOf } from '../../base/agent-error.ts';
-import { systemClock } from '../../base/clock.ts';
-import { maxBytesOf, numberField, writeMessageField } from '../../etcd/wal/encode-protobuf.ts';
-import { FIRST_TERM, shortId } from '../../etcd/wal/new-log.ts';
-import { readRequests, type Requests } from '../../etcd/wal/request-file.ts';
+import { systemCodeOf } from '../../base/errors/agent-error.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { readRequests, type Requests } from '../../etcd/wal/read/request-file.ts';
+import { maxBytesOf, numberField, writeMessageField } from '../../etcd/wal/requests/encode-protobuf.ts';
+import { FIRST_TERM, shortId } from '../../etcd/wal/write/new-log.ts';
 
 export interface Follower {
   readonly peerSocket: string;

@@ -1,5 +1,5 @@
-import type { UnappliedEntries } from '../../etcd/wal/copy-requests.ts';
-import type { LogPosition } from '../../etcd/wal/record-data.ts';
+import type { UnappliedEntries } from '../../etcd/wal/read/copy-requests.ts';
+import type { LogPosition } from '../../etcd/wal/records/record-data.ts';
 import { readMemberLog } from './read-member-log.ts';
 import { replayEntries } from './replay-entries.ts';
 import type { ReplayContext, ReplayRun } from './replay-types.ts';

@@ -1,10 +1,10 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { ErrorCode } from '../../base/error-codes.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { connectEtcd, type EtcdClient } from '../../etcd/client/client.ts';
 import { countKeys, hashAt, readLinearizably } from '../../etcd/client/cluster-reads.ts';
-import type { EtcdAuth } from '../../etcd/client/connection-options.ts';
-import { isNotAllowed } from '../../etcd/client/grpc-failure.ts';
+import type { EtcdAuth } from '../../etcd/client/connection/connection-options.ts';
+import { isNotAllowed } from '../../etcd/client/connection/grpc-failure.ts';
 
 interface EtcdAccess {
   readonly endpoint: string;

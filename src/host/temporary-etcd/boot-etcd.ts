@@ -1,10 +1,10 @@
 import { lchown, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { spawnDetached } from '../../base/spawn-detached.ts';
-import type { EtcdLimits } from '../../formats/restore-messages.ts';
-import { commandAs, userOfProgram, type OtherUser } from '../discovery/other-user.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { spawnDetached } from '../../base/processes/spawn-detached.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { EtcdLimits } from '../../formats/recovery/messages.ts';
+import { commandAs, userOfProgram, type OtherUser } from '../discovery/programs/other-user.ts';
 import { endsWithin, identifyOrGone, signalEtcd, type DetachedEtcd } from '../supervisor/detached-etcd.ts';
 import { errorLines } from '../supervisor/error-lines.ts';
 import { lastLogLines } from '../supervisor/log-file.ts';

@@ -1,12 +1,12 @@
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
 import {
   canChangeAuth,
   canRaiseRevision,
   hasRefusableRead,
   isConditional,
   withReadsChecked,
-} from '../../etcd/wal/replay-risks.ts';
-import type { Checkpoint } from '../../formats/log-piece.ts';
+} from '../../etcd/wal/requests/replay-risks.ts';
+import type { Checkpoint } from '../../formats/log/log-piece.ts';
 import type { CountedCheckpoint, ReplayRun, ReplayEntry } from './replay-types.ts';
 
 // Decides where a replay must be compared with the live member. Pure.

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { systemClock } from '../../base/clock.ts';
 import type { RunJob } from '../../base/threads/serve-thread-job.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { lastKey } from '../../etcd/bbolt/cursor.ts';
 import { openPageFile } from '../../etcd/bbolt/page-file.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
@@ -10,13 +10,13 @@ import {
   readCompactionState,
   requireRevision,
   type CompactionState,
-} from '../../etcd/mvcc/compaction-state.ts';
-import { etcdBucket } from '../../etcd/mvcc/etcd-bucket.ts';
-import { readKeyspaceFacts, readPosition } from '../../etcd/mvcc/keyspace-facts.ts';
-import { readAuthState } from '../../etcd/mvcc/read-auth-state.ts';
-import { saveRequests } from '../../etcd/wal/request-file.ts';
-import { listSegments } from '../../etcd/wal/segments.ts';
-import type { Checkpoint } from '../../formats/log-piece.ts';
+} from '../../etcd/mvcc/buckets/compaction-state.ts';
+import { etcdBucket } from '../../etcd/mvcc/buckets/etcd-bucket.ts';
+import { readKeyspaceFacts, readPosition } from '../../etcd/mvcc/buckets/keyspace-facts.ts';
+import { readAuthState } from '../../etcd/mvcc/buckets/read-auth-state.ts';
+import { saveRequests } from '../../etcd/wal/read/request-file.ts';
+import { listSegments } from '../../etcd/wal/records/segments.ts';
+import type { Checkpoint } from '../../formats/log/log-piece.ts';
 import { AbsentLeader, type Follower } from './absent-leader.ts';
 import { differenceFrom, type Revisions } from './checkpoints.ts';
 import { nextStop, type Course } from './replay-round.ts';

@@ -1,5 +1,5 @@
-import type { EtcdLimits } from '../../formats/restore-messages.ts';
-import { isAtLeast, parseRelease } from '../discovery/etcd-release.ts';
+import type { EtcdLimits } from '../../formats/recovery/messages.ts';
+import { isAtLeast, parseRelease } from '../discovery/programs/etcd-release.ts';
 
 /** The only running member of a temporary cluster. Its peer URL is never used. */
 export const TEMPORARY_MEMBER = { name: 'temporary', peerUrl: 'http://localhost:2380' } as const;

@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { etcdToRun, type ProgramSources } from '../discovery/etcd-to-run.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { etcdToRun, type ProgramSources } from '../discovery/programs/etcd-to-run.ts';
 import { lowPriority } from './low-priority.ts';
 
 export interface EtcdPrograms {

@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
-import { asAgentError } from '../../base/agent-error.ts';
-import { runCommand } from '../../base/run-command.ts';
-import { programsIn } from '../discovery/programs-in.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { runCommand } from '../../base/processes/run-command.ts';
+import { programsIn } from '../discovery/programs/programs-in.ts';
 
 /**
  * Programs with their arguments. Each replaces itself with the command that follows, so the process

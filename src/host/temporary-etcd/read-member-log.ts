@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { runInThread } from '../../base/threads/run-in-thread.ts';
-import type { UnappliedEntries } from '../../etcd/wal/copy-requests.ts';
-import type { LogPosition } from '../../etcd/wal/record-data.ts';
-import { readRequests } from '../../etcd/wal/request-file.ts';
+import type { UnappliedEntries } from '../../etcd/wal/read/copy-requests.ts';
+import { readRequests } from '../../etcd/wal/read/request-file.ts';
+import type { LogPosition } from '../../etcd/wal/records/record-data.ts';
 import type { ReplayContext, ReplayRun } from './replay-types.ts';
 import { openScratch } from './scratch.ts';
 

@@ -1,8 +1,8 @@
-import { COMPACTION } from '../../etcd/wal/encode-request.ts';
-import { canRaiseRevision } from '../../etcd/wal/replay-risks.ts';
-import { requestTypeOf } from '../../etcd/wal/write-kind.ts';
-import type { Checkpoint } from '../../formats/log-piece.ts';
-import { newerVersion } from '../discovery/etcd-release.ts';
+import { COMPACTION } from '../../etcd/wal/requests/encode-request.ts';
+import { canRaiseRevision } from '../../etcd/wal/requests/replay-risks.ts';
+import { requestTypeOf } from '../../etcd/wal/requests/write-kind.ts';
+import type { Checkpoint } from '../../formats/log/log-piece.ts';
+import { newerVersion } from '../discovery/programs/etcd-release.ts';
 import { withoutHiddenWrites, type DueCheckpoint, type CheckedRun } from './checkpoints.ts';
 import type { ReplayEntry, ReplayRun, ReplayTarget } from './replay-types.ts';
 

@@ -1,7 +1,7 @@
-import type { Clock } from '../../base/clock.ts';
 import type { ThreadProgram } from '../../base/threads/run-in-thread.ts';
-import type { BlockNote, Checkpoint } from '../../formats/log-piece.ts';
-import type { ProgramSources } from '../discovery/etcd-to-run.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { BlockNote, Checkpoint } from '../../formats/log/log-piece.ts';
+import type { ProgramSources } from '../discovery/programs/etcd-to-run.ts';
 
 export interface ReplayContext {
   readonly launch: ProgramSources;

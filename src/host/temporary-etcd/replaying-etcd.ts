@@ -1,6 +1,6 @@
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { runInThread } from '../../base/threads/run-in-thread.ts';
 import { memberBuilder } from '../../etcd/data-directory/member-builder.ts';
 import { databaseOf, snapDirOf } from '../../etcd/data-directory/paths.ts';

@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { CheckpointSplitter, type CheckedRun } from './checkpoints.ts';
 import type { ReplayRun, ReplayTarget, CountedCheckpoint } from './replay-types.ts';
 

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { changeIn, lookAt } from '../../base/directory-access.ts';
+import { changeIn, lookAt } from '../../base/disks/directory-access.ts';
+import { requireFreeSpace } from '../../base/disks/free-space.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
 import { namesIn, removeIfEmpty } from '../../base/files/directories.ts';
-import { requireFreeSpace } from '../../base/free-space.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { endProcesses } from '../procfs/end-processes.ts';
 
 const SCRATCH = 'temporary-etcd';

@@ -1,10 +1,10 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { formatDuration } from '../../base/units.ts';
-import { wasBusy } from './activity.ts';
+import { readdir, readFile } from 'node:fs/promises';
+import { AgentError, systemCodeOf } from '../../base/errors/agent-error.ts';
+import { formatDuration } from '../../base/text/units.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { wasBusy, type Activity } from './activity.ts';
 import type { TemporaryEtcd } from './boot-etcd.ts';
 import { EtcdEnded } from './etcd-ended.ts';
-import { readActivity } from './read-activity.ts';
 
 interface Watch {
   readonly etcd: TemporaryEtcd;
@@ -61,4 +61,53 @@ async function untilIdle({ etcd, stallMs, stallKey, clock }: Watch, signal: Abor
     'TEST_RESTORE_UNAVAILABLE',
     `the temporary etcd did not respond and was idle for ${formatDuration(stallMs)}. If the host is only slow, raise \`${stallKey}\`. Its log: ${await etcd.errorLines()}`,
   );
+}
+
+const NS_PER_MS = 1e6;
+
+/**
+ * Reads the resource use of a process. Values that the kernel does not provide, or that disappear
+ * with the process, are 0.
+ */
+async function readActivity(pid: number): Promise<Activity> {
+  const io = await readOrEmpty(`/proc/${pid}/io`);
+  return {
+    cpuDemandMs: await cpuDemandMs(pid),
+    readBytes: Number(/^read_bytes: (\d+)$/m.exec(io)?.[1] ?? 0),
+    writtenBytes: Number(/^write_bytes: (\d+)$/m.exec(io)?.[1] ?? 0),
+  };
+}
+
+/** Adds up the first two numbers in schedstat: nanoseconds on a CPU, and waiting for one. */
+async function cpuDemandMs(pid: number): Promise<number> {
+  let totalNs = 0;
+  for (const thread of await threadsOf(pid)) {
+    const [ran = 0, waited = 0] = (await readOrEmpty(`/proc/${pid}/task/${thread}/schedstat`))
+      .split(' ')
+      .map(Number);
+    totalNs += ran + waited;
+  }
+  return totalNs / NS_PER_MS;
+}
+
+async function threadsOf(pid: number): Promise<string[]> {
+  try {
+    return await readdir(`/proc/${pid}/task`);
+  } catch (error) {
+    if (isUnavailable(error)) return [];
+    throw error;
+  }
+}
+
+async function readOrEmpty(path: string): Promise<string> {
+  try {
+    return await readFile(path, 'utf8');
+  } catch (error) {
+    if (isUnavailable(error)) return '';
+    throw error;
+  }
+}
+
+function isUnavailable(error: unknown): boolean {
+  return ['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(systemCodeOf(error) ?? '');
 }

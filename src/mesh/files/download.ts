@@ -1,10 +1,10 @@
 import { dirname } from 'node:path';
-import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
-import { backoffMs } from '../../base/backoff.ts';
+import { requireFreeSpace } from '../../base/disks/free-space.ts';
+import type { OnBytes } from '../../base/encodings/hash-file.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { PARTIAL_SUFFIX } from '../../base/files/durable-file.ts';
-import { requireFreeSpace } from '../../base/free-space.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
-import { changedText } from '../../base/messages/hash-mismatch.ts';
+import { changedText } from '../../base/text/hash-mismatch.ts';
+import { backoffMs } from '../../base/time/backoff.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { fetchRange, type RangeBody } from './fetch-range.ts';
 import { PartialFile } from './partial-file.ts';

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { dialError, asciiLine } from '../link/dial.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { expectPeer } from '../peer-certificate.ts';

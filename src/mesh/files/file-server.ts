@@ -1,6 +1,6 @@
 import { open, type FileHandle } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { LocatedFile, MeshSettings } from '../mesh-options.ts';
 import { Slots } from '../slots.ts';
 import type { UnauthenticatedConnections } from '../unauthenticated-connections.ts';

@@ -1,8 +1,8 @@
 import { createHash, type Hash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open, rm, type FileHandle } from 'node:fs/promises';
-import { asAgentError } from '../../base/agent-error.ts';
-import { atPath } from '../../base/file-system-error.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { atPath } from '../../base/errors/file-system-error.ts';
 import { makePrivate, PARTIAL_SUFFIX, renameDurably } from '../../base/files/durable-file.ts';
 import { OverlappedWriter } from '../../base/files/overlapped-writer.ts';
 

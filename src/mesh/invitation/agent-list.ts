@@ -1,12 +1,12 @@
 import { lookup } from 'node:dns/promises';
 import { BlockList, isIPv6 } from 'node:net';
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { shellCommand } from '../../base/shell-word.ts';
-import type { Invitation, NewHostRequest, Permission } from '../../formats/new-host.ts';
-import type { Signers } from '../../formats/signers.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import { shellCommand } from '../../base/text/shell-word.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { Invitation, NewHostRequest, Permission } from '../../formats/agents/new-host.ts';
+import type { Signers } from '../../formats/agents/signers.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import {
   fingerprintOf,

@@ -1,4 +1,4 @@
-import { orTimeout } from '../../base/time-limit.ts';
+import { orTimeout } from '../../base/time/time-limit.ts';
 import { certificateProblem } from '../../host/identity/known-agents.ts';
 import { connectUnchecked } from './unchecked-connection.ts';
 

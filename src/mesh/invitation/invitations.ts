@@ -1,9 +1,9 @@
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import { join } from 'node:path';
-import type { Clock } from '../../base/clock.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { requireStateFile, startWithout } from '../../base/files/state-file.ts';
-import { invitationFile, type Invitation, type Permission } from '../../formats/new-host.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { invitationFile, type Invitation, type Permission } from '../../formats/agents/new-host.ts';
 
 const VALID_MS = 3_600_000;
 /** Ended invitations are kept, so that the refusal of an old token names the reason. */

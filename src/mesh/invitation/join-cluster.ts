@@ -1,7 +1,7 @@
-import { AgentError, messageOf, systemCodeOf } from '../../base/agent-error.ts';
-import { systemClock } from '../../base/clock.ts';
-import { orTimeout } from '../../base/time-limit.ts';
-import type { Admission } from '../../formats/new-host.ts';
+import { AgentError, messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
+import { systemClock } from '../../base/time/clock.ts';
+import { orTimeout } from '../../base/time/time-limit.ts';
+import type { Admission } from '../../formats/agents/new-host.ts';
 import { createIdentity } from '../../host/identity/create-identity.ts';
 import {
   fingerprintOf,

@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 
 /** What a token contains: the secret of an invitation, and the identity of the host that issued it. */
 export interface Token {

@@ -4,14 +4,14 @@ import { readFile } from 'node:fs/promises';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect, type TLSSocket } from 'node:tls';
 import { WebSocket } from 'ws';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import {
   MAX_LIST_CHARS,
   newHostAnswer,
   type NewHostAnswer,
   type NewHostRequest,
-} from '../../formats/new-host.ts';
-import { parseMessage } from '../../formats/parse-message.ts';
+} from '../../formats/agents/new-host.ts';
+import { parseMessage } from '../../formats/fields/parse-message.ts';
 import type { IdentityFiles } from '../../host/identity/own-identity.ts';
 import { MESH_PATH } from '../link/dial.ts';
 import { JOIN_PATH } from '../serve-join.ts';

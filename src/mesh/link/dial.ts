@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { WebSocket, type ClientOptions } from 'ws';
-import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
-import { mismatchError } from '../../base/key-mismatch.ts';
-import { explainConnectionText } from '../../base/messages/connection-failure.ts';
+import { AgentError, systemCodeOf } from '../../base/errors/agent-error.ts';
+import { explainConnectionText } from '../../base/errors/connection-failure.ts';
+import { mismatchError } from '../../base/errors/key-mismatch.ts';
 import type { MeshPeer, MeshSettings } from '../mesh-options.ts';
 import { expectPeer, OTHER_KEY } from '../peer-certificate.ts';
 import { readTlsMaterial } from '../tls-material.ts';

@@ -1,8 +1,13 @@
 import type { RawData, WebSocket } from 'ws';
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { explainConnectionText } from '../../base/messages/connection-failure.ts';
-import { decodeFrame, encodeFrame, type DecodedFrame, type MeshFrame } from '../../formats/mesh-frame.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { explainConnectionText } from '../../base/errors/connection-failure.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import {
+  decodeFrame,
+  encodeFrame,
+  type DecodedFrame,
+  type MeshFrame,
+} from '../../formats/agents/mesh-frame.ts';
 
 /** Why a socket was closed. `refused` is true if the peer rejected this agent. */
 export interface SocketEnd {

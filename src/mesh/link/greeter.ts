@@ -1,6 +1,6 @@
 import type { WebSocket } from 'ws';
-import { AgentError } from '../../base/agent-error.ts';
-import { withTimeLimit } from '../../base/time-limit.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { withTimeLimit } from '../../base/time/time-limit.ts';
 import type { LinkTable } from '../link-table.ts';
 import type { MeshPeer, MeshSettings, RequestHandler } from '../mesh-options.ts';
 import { Slots } from '../slots.ts';

@@ -1,5 +1,10 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { commonProtocol, PROTOCOL, type HelloFrame, type MeshFrame } from '../../formats/mesh-frame.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import {
+  commonProtocol,
+  PROTOCOL,
+  type HelloFrame,
+  type MeshFrame,
+} from '../../formats/agents/mesh-frame.ts';
 import { CLOSE, type FrameSocket } from './frame-socket.ts';
 import { errorFromPeer, failureFrame } from './peer-failure.ts';
 import { computeProof, isSameProof, keysOf, newNonce, type Transcript } from './shared-secret.ts';

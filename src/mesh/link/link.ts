@@ -1,8 +1,8 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import { sleepUnlessAborted } from '../../base/time-limit.ts';
-import type { DecodedFrame, MeshFrame } from '../../formats/mesh-frame.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { sleepUnlessAborted } from '../../base/time/time-limit.ts';
+import type { DecodedFrame, MeshFrame } from '../../formats/agents/mesh-frame.ts';
 import type { MeshLimits, RequestHandler } from '../mesh-options.ts';
 import type { Slots } from '../slots.ts';
 import { CLOSE, type FrameSocket, type SocketEnd } from './frame-socket.ts';

@@ -1,6 +1,6 @@
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { isErrorCode } from '../../base/error-codes.ts';
-import type { FailureFrame } from '../../formats/mesh-frame.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import { isErrorCode } from '../../base/errors/error-codes.ts';
+import type { FailureFrame } from '../../formats/agents/mesh-frame.ts';
 
 const MAX_MESSAGE_CHARS = 8192;
 const MAX_DETAILS_CHARS = 65_536;

@@ -1,5 +1,5 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type { Slots } from '../slots.ts';
 import type { FrameSocket } from './frame-socket.ts';
 

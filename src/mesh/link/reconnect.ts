@@ -1,7 +1,7 @@
-import { asAgentError } from '../../base/agent-error.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import type { Clock } from '../../base/clock.ts';
-import { sleepUnlessAborted } from '../../base/time-limit.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { backoffMs } from '../../base/time/backoff.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { sleepUnlessAborted } from '../../base/time/time-limit.ts';
 
 interface DialLoop {
   readonly clock: Clock;

@@ -1,8 +1,8 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import { withTimeLimit } from '../../base/time-limit.ts';
-import type { MeshFrame, RequestFrame } from '../../formats/mesh-frame.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { withTimeLimit } from '../../base/time/time-limit.ts';
+import type { MeshFrame, RequestFrame } from '../../formats/agents/mesh-frame.ts';
 import type { RequestHandler } from '../mesh-options.ts';
 import type { Slots } from '../slots.ts';
 import { TaskSet } from '../task-set.ts';

@@ -1,6 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { open } from 'node:fs/promises';
-import { AgentError, messageOf } from '../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { UTF8_MARK, withoutByteOrderMark } from '../../base/files/input-file.ts';
 
 /** The input of a proof. A proof is valid for one greeting between these two agents only. */

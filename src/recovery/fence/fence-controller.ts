@@ -1,11 +1,12 @@
-import { asAgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import type { Generation, MemberIdentity } from '../../formats/generation.ts';
-import type { MemberQuorum } from '../../formats/running-member.ts';
-import { LOST_DATA } from '../../formats/supervisor-records.ts';
-import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
-import { isRestoreConfirmed, type FenceView } from '../../health/advice/describe-fence.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { Generation, MemberIdentity } from '../../formats/cluster/generation.ts';
+import type { MemberQuorum } from '../../formats/cluster/running-member.ts';
+import { parseAuditEvent, type AuditEvent } from '../../formats/host/audit-record.ts';
+import { LOST_DATA } from '../../formats/host/supervisor-records.ts';
+import { REJOIN_COMMAND } from '../../health/advice/commands/commands.ts';
+import { isRestoreConfirmed, type FenceView } from '../../health/advice/stopped-etcd/describe-fence.ts';
 import {
   clustersSince,
   historyStatus,
@@ -15,7 +16,6 @@ import {
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Fence } from '../../host/supervisor/hold-file.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
-import { FenceAudit, type FenceNote } from './fence-audit.ts';
 
 interface FenceControllerOptions {
   readonly supervisor: Pick<Supervisor, 'fence' | 'liftFence' | 'fencedBy' | 'state' | 'stop' | 'start'>;
@@ -193,4 +193,65 @@ export class FenceController {
       'several restores replaced the same cluster; no member is fenced, and the operator must choose one restore',
     );
   }
+}
+
+type MemberEvent = Extract<AuditEvent, { event: 'member' }>;
+type FenceNote = Pick<MemberEvent, 'action' | 'stage' | 'reason'>;
+
+/**
+ * Writes fence events to the audit log. The controller reports its state every few seconds. Only
+ * changes are written, also across restarts of the agent.
+ */
+class FenceAudit {
+  readonly #log: Pick<AuditLog, 'append' | 'find'>;
+  #last: MemberEvent | undefined;
+  #hasReadLastEvent = false;
+
+  constructor(log: Pick<AuditLog, 'append' | 'find'>) {
+    this.#log = log;
+  }
+
+  async record(note: FenceNote, { by, since }: Fence, identity: MemberIdentity | undefined): Promise<void> {
+    await this.#readLastEvent();
+    const { clusterId, memberId } = identity ?? {};
+    const event: MemberEvent = {
+      event: 'member',
+      ...note,
+      ...(note.reason === undefined ? {} : { reason: note.reason.slice(0, 8192) }),
+      operation: by.slice(0, 64),
+      since,
+      ...(memberId === undefined ? {} : { memberId }),
+      ...(clusterId === undefined ? {} : { clusterId }),
+    };
+    if (!isNew(event, this.#last)) return;
+    this.#last = event;
+    await this.#log.append(event);
+  }
+
+  /** Records that no fence exists. Completes an `unfence` event that a crash interrupted. */
+  async recordNoFence(): Promise<void> {
+    await this.#readLastEvent();
+    const last = this.#last;
+    this.#last = undefined;
+    if (last?.action !== 'unfence' || last.stage === 'done') return;
+    const { reason: _, ...begun } = last;
+    await this.#log.append({ ...begun, stage: 'done' });
+  }
+
+  async #readLastEvent(): Promise<void> {
+    if (this.#hasReadLastEvent) return;
+    const recorded = await this.#log.find(({ event }) => event === 'member');
+    const parsed = parseAuditEvent(recorded.at(-1));
+    if (parsed?.event === 'member') this.#last = parsed;
+    this.#hasReadLastEvent = true;
+  }
+}
+
+/**
+ * Whether an event differs from the last one. Ignores the reason, because it can name another
+ * process on each attempt.
+ */
+function isNew(event: MemberEvent, last: MemberEvent | undefined): boolean {
+  if (last?.action !== event.action || last.operation !== event.operation) return true;
+  return event.stage !== 'begun' && event.stage !== last.stage;
 }

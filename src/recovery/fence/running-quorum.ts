@@ -1,8 +1,8 @@
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import type { MemberQuorum } from '../../formats/running-member.ts';
-import { assessQuorum } from '../../health/assessment/assess-quorum.ts';
-import { clusterOfHost } from '../../health/assessment/evidence.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import type { MemberQuorum } from '../../formats/cluster/running-member.ts';
+import { clusterOfHost } from '../../health/assessment/members/evidence.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
+import { assessQuorum } from '../../health/assessment/quorum/assess-quorum.ts';
 import { generationsOf } from '../../health/history/merge-generations.ts';
 import { collectFacts, type Planner } from '../../health/survey/collect-facts.ts';
 import { readMember } from '../../health/survey/read-member.ts';

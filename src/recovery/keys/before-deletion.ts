@@ -1,5 +1,5 @@
 import type { PageFile } from '../../etcd/bbolt/page-file.ts';
-import { findDeletions, type Deletion } from '../../etcd/mvcc/find-deletions.ts';
+import { findDeletions, type Deletion } from '../../etcd/mvcc/changes/find-deletions.ts';
 import { compareKeys, type KeyClient } from './compare-keys.ts';
 import { keySourceOf } from './key-source.ts';
 import { planRestoreKeys } from './plan-restore-keys.ts';

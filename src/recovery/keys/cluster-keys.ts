@@ -1,9 +1,13 @@
 import { hash } from 'node:crypto';
-import { messageOf } from '../../base/agent-error.ts';
-import type { RangeQuery, RangeResult, KeyValuePair } from '../../etcd/client/key-value-messages.ts';
-import { signedIdOf } from '../../etcd/client/wire-numbers.ts';
-import type { KeyRange } from '../../etcd/mvcc/key-range.ts';
-import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import type {
+  RangeQuery,
+  RangeResult,
+  KeyValuePair,
+} from '../../etcd/client/grpc-calls/key-value-messages.ts';
+import { signedIdOf } from '../../etcd/client/grpc-calls/wire-numbers.ts';
+import type { KeyRange } from '../../etcd/mvcc/changes/key-range.ts';
+import type { LiveKey } from '../../etcd/mvcc/live-keys/live-key.ts';
 import type { KeyClient } from './compare-keys.ts';
 import { rangesOf, type Selection } from './selection.ts';
 

@@ -1,6 +1,6 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import type { Operation, TransactionResult } from '../../etcd/client/transaction.ts';
+import type { Operation, TransactionResult } from '../../etcd/client/grpc-calls/transaction.ts';
 import type { ClusterKey } from './decide-key.ts';
 
 export type KeyClient = Pick<EtcdClient, 'range' | 'txn'>;

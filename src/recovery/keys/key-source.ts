@@ -1,9 +1,9 @@
 import type { PageFile } from '../../etcd/bbolt/page-file.ts';
-import { etcdBucket } from '../../etcd/mvcc/etcd-bucket.ts';
-import type { KeyRange } from '../../etcd/mvcc/key-range.ts';
-import { readChange, type ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
-import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
-import { liveKeys } from '../../etcd/mvcc/live-keys.ts';
+import { etcdBucket } from '../../etcd/mvcc/buckets/etcd-bucket.ts';
+import type { KeyRange } from '../../etcd/mvcc/changes/key-range.ts';
+import { readChange, type ChangePlace } from '../../etcd/mvcc/changes/keyspace-entries.ts';
+import type { LiveKey } from '../../etcd/mvcc/live-keys/live-key.ts';
+import { liveKeys } from '../../etcd/mvcc/live-keys/live-keys.ts';
 
 /** The keys and values of a snapshot, as they were at one revision. */
 export interface KeySource {

@@ -1,6 +1,6 @@
 import type { PageFile } from '../../etcd/bbolt/page-file.ts';
-import { readKeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
-import { readMembership } from '../../etcd/mvcc/membership.ts';
+import { readKeyspaceFacts } from '../../etcd/mvcc/buckets/keyspace-facts.ts';
+import { readMembership } from '../../etcd/mvcc/buckets/membership.ts';
 import type { SnapshotOrigin } from './compare-history.ts';
 
 /**

@@ -1,8 +1,8 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { DEFAULT_PREFIX, parseObjectKey, PATHS } from '../../etcd/kubernetes/object-key.ts';
-import { diffKeys, type KeyDifference } from '../../etcd/mvcc/diff-keys.ts';
-import { keyText } from '../../etcd/mvcc/key-text.ts';
-import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
+import { keyText } from '../../etcd/mvcc/changes/key-text.ts';
+import { diffKeys, type KeyDifference } from '../../etcd/mvcc/live-keys/diff-keys.ts';
+import type { LiveKey } from '../../etcd/mvcc/live-keys/live-key.ts';
 import { decideKey, type DecisionRules } from './decide-key.ts';
 import { PlanBuilder, type KeyPlan, type Planning, type RestoreKeysPlan } from './plan-restore-keys.ts';
 import { tallySelection, type Selection } from './selection.ts';

@@ -1,5 +1,5 @@
-import { diffKeys, isRepairable, type KeyDifference } from '../../etcd/mvcc/diff-keys.ts';
-import type { LiveKey } from '../../etcd/mvcc/live-key.ts';
+import { diffKeys, isRepairable, type KeyDifference } from '../../etcd/mvcc/live-keys/diff-keys.ts';
+import type { LiveKey } from '../../etcd/mvcc/live-keys/live-key.ts';
 import { batchesOf, requestBytes } from './batches.ts';
 import { compareKeys } from './compare-keys.ts';
 import type { ClusterKey } from './decide-key.ts';

@@ -1,4 +1,4 @@
-import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
+import type { ChangePlace } from '../../etcd/mvcc/changes/keyspace-entries.ts';
 
 /**
  * One value to write: its place in the snapshot, and the expected state of the key in the cluster.

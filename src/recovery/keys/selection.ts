@@ -1,4 +1,4 @@
-import { rangeOfPrefix, type KeyRange } from '../../etcd/mvcc/key-range.ts';
+import { rangeOfPrefix, type KeyRange } from '../../etcd/mvcc/changes/key-range.ts';
 
 /** Keys and key prefixes that the operator selected. An empty prefix selects all keys. */
 export interface Selection {

@@ -1,8 +1,8 @@
-import { checkFile } from '../../backup/catalog/check-file.ts';
-import type { FileVerification } from '../../backup/catalog/verifier.ts';
-import { AgentError } from '../../base/agent-error.ts';
-import { changedText } from '../../base/messages/hash-mismatch.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { checkFile } from '../../backup/catalog/verify/check-file.ts';
+import type { FileVerification } from '../../backup/catalog/verify/verifier.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { changedText } from '../../base/text/hash-mismatch.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 
 interface ManifestOrProblem {
   readonly manifest?: Pick<SnapshotManifest, 'grade' | 'sha256'>;

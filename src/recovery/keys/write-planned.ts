@@ -1,8 +1,8 @@
-import { asAgentError, type AgentError } from '../../base/agent-error.ts';
-import type { OnBytes } from '../../base/hash-file.ts';
-import { limitGarbage } from '../../base/limit-garbage.ts';
-import type { Transaction } from '../../etcd/client/transaction.ts';
-import { idToHex } from '../../etcd/client/wire-numbers.ts';
+import type { OnBytes } from '../../base/encodings/hash-file.ts';
+import { asAgentError, type AgentError } from '../../base/errors/agent-error.ts';
+import { limitGarbage } from '../../base/tasks/limit-garbage.ts';
+import type { Transaction } from '../../etcd/client/grpc-calls/transaction.ts';
+import { idToHex } from '../../etcd/client/grpc-calls/wire-numbers.ts';
 import { batchesOf, requestBytes } from './batches.ts';
 import { compareKeys, keyOnlyRange, modRevisionsOf, type KeyClient } from './compare-keys.ts';
 import type { ClusterKey } from './decide-key.ts';

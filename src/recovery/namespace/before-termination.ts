@@ -1,7 +1,7 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { PageFile } from '../../etcd/bbolt/page-file.ts';
 import { keyOfObject, PATHS } from '../../etcd/kubernetes/object-key.ts';
-import type { Deletion } from '../../etcd/mvcc/find-deletions.ts';
+import type { Deletion } from '../../etcd/mvcc/changes/find-deletions.ts';
 import { findDeletionToUndo } from '../keys/before-deletion.ts';
 import type { KeyClient } from '../keys/compare-keys.ts';
 import type { NamespaceHistory, Termination } from './find-terminations.ts';

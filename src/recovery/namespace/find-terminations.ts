@@ -2,10 +2,10 @@ import type { PageFile } from '../../etcd/bbolt/page-file.ts';
 import { keyOfObject } from '../../etcd/kubernetes/object-key.ts';
 import { readObject } from '../../etcd/kubernetes/stored-object.ts';
 import { valueOfChange, visitChanges, type Visit } from '../../etcd/kubernetes/visit-changes.ts';
-import type { Deletion } from '../../etcd/mvcc/find-deletions.ts';
-import { rangeTest } from '../../etcd/mvcc/key-range.ts';
-import type { KeyspaceEntry } from '../../etcd/mvcc/keyspace-entries.ts';
-import { readKeyspaceFacts } from '../../etcd/mvcc/keyspace-facts.ts';
+import { readKeyspaceFacts } from '../../etcd/mvcc/buckets/keyspace-facts.ts';
+import type { Deletion } from '../../etcd/mvcc/changes/find-deletions.ts';
+import { rangeTest } from '../../etcd/mvcc/changes/key-range.ts';
+import type { KeyspaceEntry } from '../../etcd/mvcc/changes/keyspace-entries.ts';
 import { rangesOf } from '../keys/selection.ts';
 import { namespaceObject, selectionOf, type NamespaceScope } from './namespace-scope.ts';
 

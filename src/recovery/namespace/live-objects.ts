@@ -1,7 +1,7 @@
-import type { KeyValuePair } from '../../etcd/client/key-value-messages.ts';
+import type { KeyValuePair } from '../../etcd/client/grpc-calls/key-value-messages.ts';
 import { keyOfObject, parseObjectKey, type ObjectKey } from '../../etcd/kubernetes/object-key.ts';
 import { encryptionKeyOf, readObject, type StoredObject } from '../../etcd/kubernetes/stored-object.ts';
-import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
+import { rangeOfPrefix } from '../../etcd/mvcc/changes/key-range.ts';
 import { batchesOf, requestBytes } from '../keys/batches.ts';
 import { compareKeys, type KeyClient } from '../keys/compare-keys.ts';
 

@@ -6,8 +6,8 @@ import {
   type Owner,
   type StoredObject,
 } from '../../etcd/kubernetes/stored-object.ts';
-import { rangeOfPrefix } from '../../etcd/mvcc/key-range.ts';
-import type { ChangePlace } from '../../etcd/mvcc/keyspace-entries.ts';
+import { rangeOfPrefix } from '../../etcd/mvcc/changes/key-range.ts';
+import type { ChangePlace } from '../../etcd/mvcc/changes/keyspace-entries.ts';
 import { batchesOf, requestBytes } from '../keys/batches.ts';
 import type { KeySource, SnapshotKey } from '../keys/key-source.ts';
 import {

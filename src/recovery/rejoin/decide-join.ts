@@ -1,11 +1,11 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { majorityOf } from '../../base/majority.ts';
-import type { MemberIdentity } from '../../formats/generation.ts';
-import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
-import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
-import { listsAmongOthers } from '../../health/assessment/find-strays.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
-import { requireQuorumWithout } from '../../health/assessment/remaining-quorum.ts';
+import type { MemberIdentity } from '../../formats/cluster/generation.ts';
+import type { JoinDecision, MemberFacts } from '../../formats/recovery/membership.ts';
+import { REJOIN_COMMAND } from '../../health/advice/commands/commands.ts';
+import { listsAmongOthers } from '../../health/assessment/members/find-strays.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
+import { requireQuorumWithout } from '../../health/assessment/quorum/remaining-quorum.ts';
 import type { HistoryStatus } from '../../health/history/history-status.ts';
 import type { EtcdRun } from './assess-etcd.ts';
 import { agentsOfMember, namedMember, type KnownHosts } from './lost-hosts.ts';

@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
-import { AgentError, systemCodeOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, systemCodeOf } from '../../base/errors/agent-error.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
-import { spawnDetached } from '../../base/spawn-detached.ts';
-import { commandAs, pathFor } from '../../host/discovery/other-user.ts';
+import { spawnDetached } from '../../base/processes/spawn-detached.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { commandAs, pathFor } from '../../host/discovery/programs/other-user.ts';
 import { processesUsing } from '../../host/procfs/open-files.ts';
 import { sendSignal } from '../../host/procfs/process-identity.ts';
 import type { LaunchForJoin } from '../../host/supervisor-kinds/supervisor-kind.ts';

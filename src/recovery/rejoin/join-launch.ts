@@ -1,4 +1,4 @@
-import { configFileOf, readFlags, variableOf, type EtcdLaunch } from '../../host/discovery/launch.ts';
+import { configFileOf, readFlags, variableOf, type EtcdLaunch } from '../../host/discovery/launch/launch.ts';
 
 /**
  * The command that starts etcd once to join. Only the flags that select the cluster and the log differ from its

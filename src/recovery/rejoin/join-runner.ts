@@ -1,17 +1,17 @@
 import { EventEmitter } from 'node:events';
 import { join } from 'node:path';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import type { Log } from '../../base/log/log.ts';
-import { completeStep, type RecordStep } from '../../base/repeatable-step.ts';
-import { compactTime } from '../../base/units.ts';
+import { completeStep, type RecordStep } from '../../base/tasks/repeatable-step.ts';
+import { compactTime } from '../../base/text/units.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { memberDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import { hasWalEntries } from '../../etcd/wal/wal-entries.ts';
-import type { AuditEvent } from '../../formats/audit-record.ts';
-import { canonicalSha256 } from '../../formats/canonical-json.ts';
-import type { JoinPlan, JoinRecord } from '../../formats/membership.ts';
+import { hasWalEntries } from '../../etcd/wal/records/wal-entries.ts';
+import { canonicalSha256 } from '../../formats/fields/canonical-json.ts';
+import type { AuditEvent } from '../../formats/host/audit-record.ts';
+import type { JoinPlan, JoinRecord } from '../../formats/recovery/membership.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
@@ -20,7 +20,6 @@ import type { JoinEtcdOptions } from './join-etcd.ts';
 import { joinSteps, type FormerAgents, type JoinContext } from './join-steps.ts';
 import type { JoinStore } from './join-store.ts';
 import { factsOfPeers, type PlannedJoin } from './plan-join.ts';
-import { isHostUnchanged, releaseHost } from './release-host.ts';
 import { requireRoom } from './require-room.ts';
 import { targetCluster } from './target-cluster.ts';
 
@@ -356,4 +355,39 @@ export class JoinRunner {
 
 function withoutFailure({ failure: _failure, ...record }: JoinRecord): JoinRecord {
   return record;
+}
+
+interface Releasing {
+  readonly supervisor: Pick<Supervisor, 'liftFence' | 'start'>;
+  readonly log: Log;
+}
+
+/**
+ * Whether a failed join can simply end: the data on this host may be good, and no step has moved it
+ * yet.
+ */
+async function isHostUnchanged({ decided, setAside }: JoinPlan): Promise<boolean> {
+  if (decided.etcdIs === undefined) return false;
+  for (const { to } of setAside) if (await pathExists(to)) return false;
+  return true;
+}
+
+/**
+ * Returns this host to its state from before the join: removes the fence, and starts etcd unless it
+ * was stopped before.
+ *
+ * @throws {AgentError} The errors of the supervisor.
+ */
+async function releaseHost(
+  { id, decided }: JoinPlan,
+  { supervisor, log }: Releasing,
+  signal: AbortSignal,
+): Promise<void> {
+  await supervisor.liftFence(signal);
+  log.warn({ join: id }, 'the rejoin ended before it changed the data of this host');
+  if (decided.etcdIs === 'stopped') return;
+  // This etcd failed before the join too. Its supervisor retries as before.
+  await supervisor.start(signal).catch((error: unknown) => {
+    log.warn({ join: id, reason: messageOf(error) }, 'etcd has failed again');
+  });
 }

@@ -1,16 +1,17 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { moveEntries, pathExists } from '../../base/files/directories.ts';
+import { lchown, mkdir, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { moveEntries, pathExists, removeIfEmpty } from '../../base/files/directories.ts';
 import { renameDurably } from '../../base/files/durable-file.ts';
-import type { RepeatableStep } from '../../base/repeatable-step.ts';
+import type { RepeatableStep } from '../../base/tasks/repeatable-step.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
 import { directoriesOf, memberDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import { hasWalEntries, isWalEntry } from '../../etcd/wal/wal-entries.ts';
-import type { JoinRecord } from '../../formats/membership.ts';
+import { hasWalEntries, isWalEntry } from '../../etcd/wal/records/wal-entries.ts';
+import type { JoinRecord } from '../../formats/recovery/membership.ts';
 import { processesUsing } from '../../host/procfs/open-files.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
-import { adoptFirstWal, prepareFirstWal } from './first-wal.ts';
 import { runEtcdToJoin, stopLeftoverEtcd, type JoinEtcdOptions } from './join-etcd.ts';
 import { initialClusterOf, type JoinSettings } from './join-launch.ts';
 import { retryWhileSettling, type TargetCluster } from './target-cluster.ts';
@@ -358,4 +359,39 @@ async function isOwn({ directories: places, record }: JoinContext, signal: Abort
 
 function expectedIdentity({ plan, memberId = '' }: JoinRecord) {
   return { clusterId: plan.decided.clusterId, memberId };
+}
+
+/**
+ * Returns the WAL directory for the start of etcd that joins the cluster.
+ *
+ * When etcd creates a log, it deletes everything else in its WAL directory, also a log that was set
+ * aside there (etcd: server/storage/wal/wal.go, renameWAL). So it creates the log in a subdirectory,
+ * and `adoptFirstWal` moves the log to its place.
+ *
+ * @param id - The ID of the join.
+ */
+async function prepareFirstWal(walDir: string, id: string): Promise<string> {
+  const first = firstWalOf(walDir, id);
+  if (await hasWalEntries(walDir)) {
+    // The join was interrupted while it moved the log.
+    await adoptFirstWal(walDir, id);
+    return walDir;
+  }
+  await mkdir(dirname(first), { recursive: true, mode: 0o700 });
+  // An agent that runs as root starts etcd as the owner of the directory.
+  const { uid, gid } = await stat(walDir);
+  await lchown(dirname(first), uid, gid);
+  return first;
+}
+
+/** Moves the log that etcd created for this join into the WAL directory. Can be repeated. */
+async function adoptFirstWal(walDir: string, id: string): Promise<void> {
+  const first = firstWalOf(walDir, id);
+  if (await pathExists(first)) await moveEntries(first, walDir, isWalEntry);
+  await removeIfEmpty(first);
+  await removeIfEmpty(dirname(first));
+}
+
+function firstWalOf(walDir: string, id: string): string {
+  return join(walDir, `.lifeboat-${id}`, 'wal');
 }

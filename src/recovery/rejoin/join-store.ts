@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { requireStateFile, startWithout } from '../../base/files/state-file.ts';
-import { joinRecord, type JoinRecord } from '../../formats/membership.ts';
+import { joinRecord, type JoinRecord } from '../../formats/recovery/membership.ts';
 
 /**
  * The progress of a rejoin on this host, in `<stateDir>/join.json`. Each step replaces the whole

@@ -1,10 +1,10 @@
-import { AgentError } from '../../base/agent-error.ts';
-import { shellWord } from '../../base/shell-word.ts';
-import type { MemberSeen } from '../../formats/host-facts.ts';
-import type { MemberFacts } from '../../formats/membership.ts';
-import { commandText } from '../../formats/next-command.ts';
-import { REJOIN_COMMAND } from '../../health/advice/commands.ts';
-import { isStartedVoter } from '../../health/assessment/find-replacements.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import type { MemberSeen } from '../../formats/recovery/host-facts.ts';
+import type { MemberFacts } from '../../formats/recovery/membership.ts';
+import { commandText } from '../../formats/status/next-command.ts';
+import { REJOIN_COMMAND } from '../../health/advice/commands/commands.ts';
+import { isStartedVoter } from '../../health/assessment/members/find-replacements.ts';
 
 /** What the agents know about each other. */
 export interface KnownHosts {

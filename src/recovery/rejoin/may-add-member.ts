@@ -1,7 +1,7 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { majorityOf } from '../../base/majority.ts';
-import type { MemberSeen } from '../../formats/host-facts.ts';
-import { isAtLeast, parseRelease } from '../../host/discovery/etcd-release.ts';
+import type { MemberSeen } from '../../formats/recovery/host-facts.ts';
+import { isAtLeast, parseRelease } from '../../host/discovery/programs/etcd-release.ts';
 
 /** A member that can be asked to add this host. */
 export interface AddingMember {

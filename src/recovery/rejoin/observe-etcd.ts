@@ -1,5 +1,5 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import { isAnswer } from '../../etcd/client/cluster-reads.ts';
 import { describeUsers, processesUsing } from '../../host/procfs/open-files.ts';

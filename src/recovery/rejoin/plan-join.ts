@@ -1,9 +1,9 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import type { MemberIdentity } from '../../formats/generation.ts';
-import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { MemberIdentity } from '../../formats/cluster/generation.ts';
+import type { JoinDecision, MemberFacts } from '../../formats/recovery/membership.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { EtcdRun } from './assess-etcd.ts';
 import { decideJoin, type JoinCircumstances, type JoinInput } from './decide-join.ts';

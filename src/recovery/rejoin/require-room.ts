@@ -1,6 +1,6 @@
-import type { MemberSeen } from '../../formats/host-facts.ts';
-import type { JoinDecision, MemberFacts } from '../../formats/membership.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import type { MemberSeen } from '../../formats/recovery/host-facts.ts';
+import type { JoinDecision, MemberFacts } from '../../formats/recovery/membership.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import { requireAddingMember } from './may-add-member.ts';
 

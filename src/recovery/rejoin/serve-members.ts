@@ -1,9 +1,9 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import type { MemberIdentity } from '../../formats/generation.ts';
-import type { MemberFacts } from '../../formats/membership.ts';
-import type { PeerHandlers } from '../../formats/peer-methods.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import type { MemberIdentity } from '../../formats/cluster/generation.ts';
+import type { PeerHandlers } from '../../formats/methods/peer-methods.ts';
+import type { MemberFacts } from '../../formats/recovery/membership.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import { readListedMember } from '../../health/survey/read-member.ts';
 import type { OwnStray } from '../start-guard/own-stray.ts';
 

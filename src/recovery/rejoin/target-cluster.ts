@@ -1,7 +1,7 @@
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { MemberFacts } from '../../formats/membership.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { MemberFacts } from '../../formats/recovery/membership.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 
 /** The cluster that this host joins. All calls go through the agents of its members. */

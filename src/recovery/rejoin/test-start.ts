@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { lchown, mkdir, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { AgentError } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { removeTree } from '../../base/files/private-directory.ts';
-import { hasWalEntries } from '../../etcd/wal/wal-entries.ts';
-import type { JoinDecision } from '../../formats/membership.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { hasWalEntries } from '../../etcd/wal/records/wal-entries.ts';
+import type { JoinDecision } from '../../formats/recovery/membership.ts';
 import { runEtcdToJoin, type JoinEtcdOptions } from './join-etcd.ts';
 
 interface TestStart {

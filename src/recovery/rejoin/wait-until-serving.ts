@@ -1,8 +1,8 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import { isTimeout } from '../../etcd/client/grpc-failure.ts';
-import type { MemberIdentity } from '../../formats/generation.ts';
+import { isTimeout } from '../../etcd/client/connection/grpc-failure.ts';
+import type { MemberIdentity } from '../../formats/cluster/generation.ts';
 
 interface Waiting {
   readonly etcd: Pick<EtcdClient, 'status' | 'range'>;

@@ -1,6 +1,6 @@
-import type { MemberIdentity } from '../../formats/generation.ts';
-import type { HostRelease } from '../../formats/host-release.ts';
-import { LOST_DATA } from '../../formats/supervisor-records.ts';
+import type { MemberIdentity } from '../../formats/cluster/generation.ts';
+import { LOST_DATA } from '../../formats/host/supervisor-records.ts';
+import type { HostRelease } from '../../formats/recovery/host-release.ts';
 
 /** What holds this host: a restore, a rejoin, or a hold without a journal. */
 export interface ReleaseSubject extends Pick<HostRelease, 'operation' | 'kind' | 'phase' | 'failure'> {

@@ -1,19 +1,23 @@
-import { AgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
+import { AgentError, messageOf } from '../../base/errors/agent-error.ts';
+import { pathExists } from '../../base/files/directories.ts';
 import type { Log } from '../../base/log/log.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import type { DataDirectories } from '../../etcd/data-directory/paths.ts';
-import { canonicalSha256 } from '../../formats/canonical-json.ts';
-import type { HostRelease, ReleaseRecord } from '../../formats/host-release.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
+import { databaseIn, type DataDirectories } from '../../etcd/data-directory/paths.ts';
+import { canonicalSha256 } from '../../formats/fields/canonical-json.ts';
+import type { HostRelease, ReleaseRecord } from '../../formats/recovery/host-release.ts';
+import type { KnownOutcome } from '../../formats/recovery/messages.ts';
+import type { OperationView } from '../../formats/recovery/operation-view.ts';
+import { isUndo, type OperationPlan } from '../../formats/recovery/plan.ts';
 import type { LineageStore } from '../../health/history/lineage-store.ts';
 import type { AuditLog } from '../../host/audit/audit-log.ts';
 import { hasProcess, type Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { JoinRunner } from '../rejoin/join-runner.ts';
-import type { Operations } from '../restore/operations.ts';
+import { layoutOf } from '../restore/operation/layout.ts';
+import type { Operations } from '../restore/runner/operations.ts';
 import type { StartMarks } from '../start-guard/start-marks.ts';
-import { decideRelease } from './decide-release.ts';
-import { findData } from './find-data.ts';
-import { findSubject, type FoundSubject, type Searched } from './find-subject.ts';
+import { decideRelease, type FoundData, type ReleaseSubject } from './decide-release.ts';
 
 interface ReleaseOptions extends Searched {
   readonly startMarks: Pick<StartMarks, 'guardStart'>;
@@ -175,4 +179,141 @@ function recordOf(
     ...(acceptance === undefined ? {} : { acceptance }),
     release,
   };
+}
+
+type Left = HostRelease['left'][number];
+
+/**
+ * Finds the data of an operation on this host. Needs no journal, because the names of the
+ * directories contain the ID of the operation. Read-only.
+ */
+async function findData(
+  directories: DataDirectories,
+  { operation, plan, left: earlier = [] }: Pick<FoundSubject, 'operation' | 'plan' | 'left'>,
+  signal: AbortSignal,
+): Promise<FoundData> {
+  const layout = layoutOf(directories, plan?.decided ?? { operation });
+  const known = [...ownPaths(directories, operation), ...undonePaths(directories, plan)];
+  const more = earlier.filter(({ path }) => !known.some((one) => one.path === path));
+  const left: Left[] = [];
+  for (const one of [...known, ...more]) if (await pathExists(one.path)) left.push(one);
+  const isComplete = await pathExists(databaseIn(layout.member));
+  return {
+    path: layout.member,
+    isComplete,
+    identity: isComplete ? await localIdentity(directories, signal) : undefined,
+    isSetAside: await pathExists(layout.setAsideMember),
+    isInstalled: (await pathExists(layout.stagedMarker)) && !(await pathExists(layout.stagedMember)),
+    left,
+  };
+}
+
+function ownPaths(directories: DataDirectories, operation: string): Left[] {
+  const { setAsideMember, withdrawnMember, staging, wal } = layoutOf(directories, { operation });
+  const wals = wal === undefined ? [] : [wal];
+  return [
+    { path: setAsideMember, holds: 'before' },
+    { path: withdrawnMember, holds: 'new' },
+    { path: staging, holds: 'staged' },
+    ...wals.map(({ setAside }) => ({ path: setAside, holds: 'before' }) as const),
+    ...wals.map(({ withdrawn }) => ({ path: withdrawn, holds: 'new' }) as const),
+    ...wals.map((one) => ({ path: one.staging, holds: 'staged' }) as const),
+  ];
+}
+
+/** Returns where an undo takes its data from. */
+function undonePaths(directories: DataDirectories, plan: FoundSubject['plan']): Left[] {
+  if (plan === undefined || !isUndo(plan)) return [];
+  const { stagedMember, wal } = layoutOf(directories, plan.decided);
+  const paths = [stagedMember, ...(wal === undefined ? [] : [wal.staged])];
+  return paths.map((path) => ({ path, holds: 'returned' }));
+}
+
+interface FoundSubject extends ReleaseSubject {
+  /** Of a restore or an undo, if its journal can be read. */
+  readonly plan: OperationPlan | undefined;
+  /** Data that an earlier release found. */
+  readonly left?: HostRelease['left'];
+  /** Of a restore or an undo. */
+  readonly view?: OperationView;
+  /** What other hosts may still ask for. */
+  readonly outcome?: KnownOutcome;
+}
+
+/** Where the reason for a hold or a fence can be found. */
+interface Searched {
+  readonly agent: string;
+  readonly operations: Pick<Operations, 'known' | 'views' | 'outcomeOf'>;
+  readonly joins: Pick<JoinRunner, 'unfinished'>;
+  readonly supervisor: Pick<Supervisor, 'heldBy' | 'fencedBy'>;
+}
+
+const FOUND = { running: 'ran', restarting: 'ran', stopped: 'stopped', absent: 'had no data' } as const;
+
+/**
+ * Finds what to release this host from. Without an ID: the restore that has not ended, else the
+ * rejoin that has not ended, else the hold.
+ *
+ * @throws {AgentError} `OPERATION_UNKNOWN`; `OPERATION_ENDED`.
+ */
+async function findSubject(host: Searched, id: string | undefined): Promise<FoundSubject> {
+  const { operations, supervisor, agent } = host;
+  const heldBy = await supervisor.heldBy();
+  const rejoin = host.joins.unfinished?.plan.id ?? (await fencingRejoin(host));
+  const wanted = id ?? operations.known.unsettled ?? rejoin ?? heldBy;
+  if (wanted === undefined)
+    throw new AgentError('OPERATION_UNKNOWN', `no restore, rejoin or hold blocks ${agent}`);
+  const view = operations.views().find(({ operation }) => operation === wanted);
+  if (view !== undefined) return findRestore(host, view);
+  if (wanted === rejoin) return { operation: wanted, kind: 'rejoin', plan: undefined, ...stateOf(host) };
+  if (wanted === heldBy) return { operation: wanted, kind: 'hold', plan: undefined };
+  throw new AgentError('OPERATION_UNKNOWN', `operation ${wanted} is unknown on ${agent}`);
+}
+
+/** A crash can leave the fence of a rejoin that has ended. */
+async function fencingRejoin({ supervisor }: Searched): Promise<string | undefined> {
+  const by = (await supervisor.fencedBy())?.by;
+  return by !== undefined && /^(rejoin|replace)-/.test(by) ? by : undefined;
+}
+
+/** The rejoin stopped etcd, unless etcd was stopped before. */
+function stateOf({ joins }: Searched): Pick<ReleaseSubject, 'found' | 'phase' | 'failure'> {
+  const begun = joins.unfinished;
+  if (begun === undefined) return {};
+  const { plan, failure, started } = begun;
+  const isStopped = plan.decided.etcdIs === 'stopped';
+  return {
+    found: plan.setAside.length === 0 ? 'had no data' : isStopped ? 'stopped' : 'ran',
+    ...(started === undefined ? {} : { phase: started }),
+    ...(failure === undefined ? {} : { failure }),
+  };
+}
+
+function findRestore({ operations, agent }: Searched, view: OperationView): FoundSubject {
+  const { known } = operations;
+  const { operation, phase } = view;
+  const local = known.find(operation);
+  if (local?.isSettled === true)
+    throw new AgentError('OPERATION_ENDED', `${operation} is ${phase} on ${agent}`);
+  const released = known.released(operation)?.record.release;
+  return {
+    operation,
+    kind: 'restore',
+    phase,
+    ...(view.failure === undefined ? {} : { failure: view.failure }),
+    ...planFacts(agent, local ?? known.unreadable(operation)),
+    isRepeated: released !== undefined,
+    outcome: operations.outcomeOf(operation),
+    ...(released === undefined ? {} : { left: released.left }),
+    view,
+  };
+}
+
+function planFacts(
+  agent: string,
+  operation: { readonly plan: OperationPlan | undefined } | undefined,
+): Pick<FoundSubject, 'plan' | 'found'> {
+  const plan = operation?.plan;
+  const host = plan?.decided.hosts.find((one) => one.agent === agent);
+  return { plan, found: host === undefined ? undefined : FOUND[host.found] };
 }

@@ -8,13 +8,13 @@ import {
   type TimeChoice,
 } from '../../backup/points/choose-point.ts';
 import type { PointBase, Route } from '../../backup/points/point-bases.ts';
-import { AgentError } from '../../base/agent-error.ts';
-import { compareHistories, withoutEnded } from '../../formats/history.ts';
-import type { PlanRequest } from '../../formats/plan-request.ts';
-import type { WantedPoint } from '../../formats/point.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { compareHistories, withoutEnded } from '../../formats/cluster/history.ts';
+import type { WantedPoint } from '../../formats/log/point.ts';
+import type { PlanRequest } from '../../formats/recovery/plan-request.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import { hasNewestLog } from '../../health/assessment/assess-cluster.ts';
-import type { MemberLog } from '../../health/assessment/member-logs.ts';
+import type { MemberLog } from '../../health/assessment/members/member-logs.ts';
 import { holdersOf } from './point-survey.ts';
 import type { ChosenSurvey } from './within-history.ts';
 

@@ -1,11 +1,11 @@
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import type { Reach } from '../../backup/points/choose-point.ts';
 import type { PointBase } from '../../backup/points/point-bases.ts';
-import { disputeOfMember } from '../../formats/member-dispute.ts';
-import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import { contradictionOf, isConfirmed } from '../../formats/snapshot-dispute.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { isNamedCorrupt, type MemberLog } from '../../health/assessment/member-logs.ts';
+import { disputeOfMember } from '../../formats/snapshot/member-dispute.ts';
+import { isPointSnapshot } from '../../formats/snapshot/point-snapshot.ts';
+import { contradictionOf, isConfirmed } from '../../formats/snapshot/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { isNamedCorrupt, type MemberLog } from '../../health/assessment/members/member-logs.ts';
 import { isInOtherHistory } from './choose-source.ts';
 import type { ChosenSurvey } from './within-history.ts';
 

@@ -1,13 +1,13 @@
 import { endOfPiece, readEndOf } from '../../backup/archive/compare-end.ts';
 import { hasSameName } from '../../backup/archive/piece-names.ts';
-import { logStartOf } from '../../backup/catalog/base-index.ts';
+import { logStartOf } from '../../backup/catalog/ranking/base-index.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
-import { messageOf } from '../../base/agent-error.ts';
-import { compareHistories, withoutEnded } from '../../formats/history.ts';
-import type { ChainId } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { recordsOfHosts } from '../../health/assessment/displaced-histories.ts';
-import { servingHosts, type HostEvidence } from '../../health/assessment/evidence.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
+import { compareHistories, withoutEnded } from '../../formats/cluster/history.ts';
+import type { ChainId } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { recordsOfHosts } from '../../health/assessment/members/displaced-histories.ts';
+import { servingHosts, type HostEvidence } from '../../health/assessment/members/evidence.ts';
 import { holdersOf, type PointSurvey } from './point-survey.ts';
 import type { SourceTask } from './source-task.ts';
 

@@ -1,7 +1,7 @@
-import { revisionInId } from '../../backup/offsite/choose-copy.ts';
-import { compareHistories } from '../../formats/history.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { hasDataOf } from '../../health/assessment/evidence.ts';
+import { revisionInId } from '../../backup/offsite/stored-copies/choose-copy.ts';
+import { compareHistories } from '../../formats/cluster/history.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { hasDataOf } from '../../health/assessment/members/evidence.ts';
 import { revisionAfter } from './choose-source.ts';
 import type { ChosenSurvey } from './within-history.ts';
 

@@ -1,8 +1,8 @@
 import { peerLog } from '../../backup/peers/peer-log.ts';
 import { markDisputed } from '../../backup/pieces/disputed-pieces.ts';
 import type { LogSource, Piece } from '../../backup/pieces/log-source.ts';
-import { asAgentError } from '../../base/agent-error.ts';
-import { disputesOf, type KnowsDisputes } from '../../formats/member-dispute.ts';
+import { asAgentError } from '../../base/errors/agent-error.ts';
+import { disputesOf, type KnowsDisputes } from '../../formats/snapshot/member-dispute.ts';
 import type { Sources } from './source-task.ts';
 
 /** A host or the store that failed to list its pieces. */

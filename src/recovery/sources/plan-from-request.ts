@@ -1,22 +1,22 @@
-import { openGiven } from '../../backup/catalog/open-given.ts';
-import { AgentError, asAgentError, messageOf } from '../../base/agent-error.ts';
+import { openGiven } from '../../backup/catalog/import-export/open-given.ts';
+import { AgentError, asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
-import type { ControlResult } from '../../formats/control.ts';
-import { disputeOfMember } from '../../formats/member-dispute.ts';
-import { commandText } from '../../formats/next-command.ts';
-import type { PlanRequest } from '../../formats/plan-request.ts';
-import type { RestorePlan } from '../../formats/restore-plan.ts';
-import { memberOptions, planWith } from '../../health/advice/commands.ts';
-import { recommendCopy, type NewestCopy } from '../../health/advice/recommend-copy.ts';
+import type { ControlResult } from '../../formats/methods/control.ts';
+import type { PlanRequest } from '../../formats/recovery/plan-request.ts';
+import type { RestorePlan } from '../../formats/recovery/plan.ts';
+import { disputeOfMember } from '../../formats/snapshot/member-dispute.ts';
+import { commandText } from '../../formats/status/next-command.ts';
+import { recommendCopy, type NewestCopy } from '../../health/advice/actions/recommend-copy.ts';
+import { memberOptions, planWith } from '../../health/advice/commands/commands.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
-import { findNewestMember } from '../restore/find-newest-member.ts';
-import { planCommandFor } from '../restore/plan-command.ts';
+import { planCommandFor } from '../restore/plan/plan-command.ts';
+import { findNewestMember } from '../restore/planner/find-newest-member.ts';
 import {
   planOperation,
   surveyBeforePlan,
   type HostsBeforePlan,
   type PlanInput,
-} from '../restore/plan-operation.ts';
+} from '../restore/planner/plan-operation.ts';
 import { pointOfRequest } from './choose-source.ts';
 import { describePoint } from './describe-point.ts';
 import { newestCopyIn, withFetchAdvice } from './propose-copy.ts';

@@ -1,4 +1,6 @@
-import { fetchCopy } from '../../backup/offsite/fetch-copy.ts';
+import { snapshotRelation } from '../../backup/histories/ancestry.ts';
+import { mapHistories, type HistoryMap } from '../../backup/histories/map-histories.ts';
+import { fetchCopy } from '../../backup/offsite/stored-copies/fetch-copy.ts';
 import { fetchFromHolders } from '../../backup/peers/fetch-copies.ts';
 import { fetchIncludedFiles } from '../../backup/peers/included-transfer.ts';
 import type { LogSource, Piece } from '../../backup/pieces/log-source.ts';
@@ -8,14 +10,12 @@ import {
   chooseTime,
   type PointSources,
 } from '../../backup/points/choose-point.ts';
-import { orTimeout } from '../../base/time-limit.ts';
-import { originOf } from '../../formats/history.ts';
-import type { WantedPoint } from '../../formats/point.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { snapshotRelation } from '../../backup/histories/ancestry.ts';
-import { mapHistories, type HistoryMap } from '../../backup/histories/map-histories.ts';
-import { recordsOfHosts } from '../../health/assessment/displaced-histories.ts';
-import type { HostsBeforePlan } from '../restore/plan-operation.ts';
+import { orTimeout } from '../../base/time/time-limit.ts';
+import { originOf } from '../../formats/cluster/history.ts';
+import type { WantedPoint } from '../../formats/log/point.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { recordsOfHosts } from '../../health/assessment/members/displaced-histories.ts';
+import type { HostsBeforePlan } from '../restore/planner/plan-operation.ts';
 import { gatherLog, type SilentSource } from './gather-log.ts';
 import type { SourceTask } from './source-task.ts';
 import { NO_STORE, type StoreView } from './view-store.ts';

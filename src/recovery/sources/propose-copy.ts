@@ -1,22 +1,22 @@
-import { isVerified } from '../../backup/catalog/grade.ts';
-import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
-import { chooseNewest } from '../../backup/points/choose-point.ts';
+import { isVerified } from '../../backup/catalog/verify/grade.ts';
 import { chainsOf } from '../../backup/histories/group-files.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { compareHistories } from '../../formats/history.ts';
-import type { NextCommand } from '../../formats/next-command.ts';
-import { isPointSnapshot } from '../../formats/point-snapshot.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { adviceSentence, type Advice } from '../../health/advice/advice.ts';
-import { planWith } from '../../health/advice/commands.ts';
+import type { OffsiteContext } from '../../backup/offsite/store/offsite-context.ts';
+import { chooseNewest } from '../../backup/points/choose-point.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import { compareHistories } from '../../formats/cluster/history.ts';
+import { isPointSnapshot } from '../../formats/snapshot/point-snapshot.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import type { NextCommand } from '../../formats/status/next-command.ts';
 import {
   fetchProposal,
   needsOffsiteCopy,
   planCommandForCopy,
   type LogAfterCopy,
   type NewestCopy,
-} from '../../health/advice/recommend-copy.ts';
-import type { ClusterEvidence } from '../../health/assessment/evidence.ts';
+} from '../../health/advice/actions/recommend-copy.ts';
+import { adviceSentence, type Advice } from '../../health/advice/commands/advice.ts';
+import { planWith } from '../../health/advice/commands/commands.ts';
+import type { ClusterEvidence } from '../../health/assessment/members/evidence.ts';
 import type { Sources } from './source-task.ts';
 import { viewStore, type StoreView } from './view-store.ts';
 

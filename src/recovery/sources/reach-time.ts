@@ -1,4 +1,4 @@
-import { logStartOf } from '../../backup/catalog/base-index.ts';
+import { logStartOf } from '../../backup/catalog/ranking/base-index.ts';
 import { areInConflict } from '../../backup/pieces/log-block.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { readChain, type EntryRun } from '../../backup/pieces/read-chain.ts';
@@ -8,9 +8,9 @@ import { makePointSnapshot } from '../../backup/points/make-point-snapshot.ts';
 import { placeTime, type Clocks } from '../../backup/points/place-time.ts';
 import type { Route } from '../../backup/points/point-bases.ts';
 import type { TimeReading } from '../../backup/points/read-marks.ts';
-import { AgentError } from '../../base/agent-error.ts';
-import { momentText } from '../../base/moment-text.ts';
-import { isClockOff } from '../../health/assessment/clock-offset.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import { isClockOff } from '../../health/assessment/members/clock-offset.ts';
 import type { Source } from './choose-source.ts';
 import type { Found } from './newest-point.ts';
 import { bringHere, holdersOf } from './point-survey.ts';

@@ -1,23 +1,23 @@
 import type { Catalog } from '../../backup/catalog/catalog.ts';
 import { proofFilesOf } from '../../backup/points/proof-files.ts';
 import { readWrongKeys } from '../../backup/points/wrong-keys.ts';
-import { asAgentError, messageOf } from '../../base/agent-error.ts';
-import type { Clock } from '../../base/clock.ts';
-import { changeIn, lookAt } from '../../base/directory-access.ts';
+import { changeIn, lookAt } from '../../base/disks/directory-access.ts';
+import { asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { readStateFile } from '../../base/files/state-file.ts';
 import type { Log } from '../../base/log/log.ts';
-import { OneAtATime } from '../../base/one-at-a-time.ts';
-import { unlessLate } from '../../base/within-time.ts';
+import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import { unlessLate } from '../../base/time/within-time.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
-import { keyText } from '../../etcd/mvcc/key-text.ts';
-import type { Generation, LineageRecord } from '../../formats/generation.ts';
+import { keyText } from '../../etcd/mvcc/changes/key-text.ts';
+import type { Generation, LineageRecord } from '../../formats/cluster/generation.ts';
 import {
   MAX_NAMED_KEYS,
   proofOrder,
   type ProofOrder,
   type RestoreProof,
-} from '../../formats/restore-proof.ts';
+} from '../../formats/log/restore-proof.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import { proveRestore, type ProofVerdict } from './prove-restore.ts';
 import type { SourceTask } from './source-task.ts';

@@ -1,12 +1,12 @@
 import type { LogArchive } from '../../backup/archive/log-archive.ts';
 import type { Catalog } from '../../backup/catalog/catalog.ts';
-import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
+import type { OffsiteContext } from '../../backup/offsite/store/offsite-context.ts';
 import type { LogSource } from '../../backup/pieces/log-source.ts';
 import type { PointContext, OnPointProgress } from '../../backup/points/point-context.ts';
 import type { AgreementState } from '../../backup/take/member-agreement.ts';
 import type { DataDirectories } from '../../etcd/data-directory/paths.ts';
-import type { LineageRecord } from '../../formats/generation.ts';
-import type { GivenFile } from '../../formats/sent-file.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
+import type { GivenFile } from '../../formats/snapshot/sent-file.ts';
 import type { Planner } from '../../health/survey/collect-facts.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 

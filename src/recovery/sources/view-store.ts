@@ -1,25 +1,29 @@
-import type { UnusableSnapshot } from '../../backup/catalog/unusable-snapshots.ts';
-import { chooseInStore, storeFactsOf, unreadCopiesIn } from '../../backup/offsite/choose-copy.ts';
+import type { UnusableSnapshot } from '../../backup/catalog/storage/unusable-snapshots.ts';
+import { chainsOf, highestRevisionOf } from '../../backup/histories/group-files.ts';
+import type { KnownStore } from '../../backup/histories/map-histories.ts';
+import type { OffsiteContext } from '../../backup/offsite/store/offsite-context.ts';
+import {
+  chooseInStore,
+  storeFactsOf,
+  unreadCopiesIn,
+} from '../../backup/offsite/stored-copies/choose-copy.ts';
 import {
   isTrusted,
   listCopies,
   listLiveCopies,
   type OffsiteCopies,
-} from '../../backup/offsite/list-copies.ts';
-import type { OffsiteContext } from '../../backup/offsite/offsite-context.ts';
-import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log.ts';
-import { windowFor, type StoredWindow } from '../../backup/offsite/stored-window.ts';
+} from '../../backup/offsite/stored-copies/list-copies.ts';
+import { openStoredLog, type StoredLog } from '../../backup/offsite/stored-log/stored-log.ts';
+import { windowFor, type StoredWindow } from '../../backup/offsite/stored-log/stored-window.ts';
 import { chooseNewest } from '../../backup/points/choose-point.ts';
-import { chainsOf, highestRevisionOf } from '../../backup/histories/group-files.ts';
-import type { KnownStore } from '../../backup/histories/map-histories.ts';
 import { lastTimeOf } from '../../backup/points/point-bases.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import { withTimeLimit } from '../../base/time-limit.ts';
-import { noAnswerText } from '../../base/within-time.ts';
-import type { PieceSummary } from '../../formats/log-piece.ts';
-import type { WantedPoint } from '../../formats/point.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import type { LogAfterCopy } from '../../health/advice/recommend-copy.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import { withTimeLimit } from '../../base/time/time-limit.ts';
+import { noAnswerText } from '../../base/time/within-time.ts';
+import type { PieceSummary } from '../../formats/log/log-piece.ts';
+import type { WantedPoint } from '../../formats/log/point.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import type { LogAfterCopy } from '../../health/advice/actions/recommend-copy.ts';
 import type { SourceTask } from './source-task.ts';
 
 /** The time limit of each list, so that a store that hangs does not hold up a restore. */

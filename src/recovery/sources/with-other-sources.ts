@@ -1,14 +1,14 @@
-import { hasExactIndex } from '../../backup/catalog/base-index.ts';
+import { hasExactIndex } from '../../backup/catalog/ranking/base-index.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { gapIn, isUnread } from '../../backup/pieces/read-chain.ts';
-import { AgentError, asAgentError } from '../../base/agent-error.ts';
-import type { ErrorCode } from '../../base/error-codes.ts';
-import { originOf, type HistoryClaim } from '../../formats/history.ts';
-import type { ChainId } from '../../formats/log-piece.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { AgentError, asAgentError } from '../../base/errors/agent-error.ts';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { originOf, type HistoryClaim } from '../../formats/cluster/history.ts';
+import type { ChainId } from '../../formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
-import type { ChosenSurvey } from './within-history.ts';
 import type { SourceTask } from './source-task.ts';
+import type { ChosenSurvey } from './within-history.ts';
 
 /** Limits the attempts to make a point, because each can be a long replay. */
 const MAX_ATTEMPTS = 4;

@@ -6,16 +6,16 @@ import {
   type Offer,
 } from '../../backup/histories/choose-history.ts';
 import { findHistory, type History } from '../../backup/histories/map-histories.ts';
+import { coveredTimes } from '../../backup/pieces/coverage.ts';
 import type { Piece } from '../../backup/pieces/log-source.ts';
 import { chooseRevision, type PointSources } from '../../backup/points/choose-point.ts';
-import { coveredTimes } from '../../backup/pieces/coverage.ts';
 import { routesOf } from '../../backup/points/point-bases.ts';
-import { AgentError } from '../../base/agent-error.ts';
-import { momentText } from '../../base/moment-text.ts';
-import { commandText, type NextCommand } from '../../formats/next-command.ts';
-import type { WantedPoint } from '../../formats/point.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
-import { otherClusterText } from '../../health/advice/recommend-copy.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import { momentText } from '../../base/text/moment-text.ts';
+import type { WantedPoint } from '../../formats/log/point.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
+import { commandText, type NextCommand } from '../../formats/status/next-command.ts';
+import { otherClusterText } from '../../health/advice/actions/recommend-copy.ts';
 import { mapOfSurvey, type PointSurvey } from './point-survey.ts';
 
 // Narrows a survey to the histories that a point means, and says what that leaves out.

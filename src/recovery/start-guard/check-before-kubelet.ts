@@ -1,10 +1,10 @@
 import { basename, join } from 'node:path';
 import { memberPathsOf } from '../../etcd/data-directory/paths.ts';
-import { hasLog } from '../../etcd/wal/wal-entries.ts';
-import { LOST_DATA } from '../../formats/supervisor-records.ts';
+import { hasLog } from '../../etcd/wal/records/wal-entries.ts';
+import { LOST_DATA } from '../../formats/host/supervisor-records.ts';
 import { LineageStore } from '../../health/history/lineage-store.ts';
 import { isFoundedAgain, isFoundedAlone } from '../../health/member-data/founded-alone.ts';
-import type { Config } from '../../host/config/config-schema.ts';
+import type { Config } from '../../host/config/sections/config-schema.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { SupervisorContext } from '../../host/supervisor/supervisor.ts';
 import { OwnLog } from './own-log.ts';

@@ -1,14 +1,14 @@
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { pathExists } from '../../base/files/directories.ts';
 import { memberDirOf, walDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import { hasLog } from '../../etcd/wal/wal-entries.ts';
+import { hasLog } from '../../etcd/wal/records/wal-entries.ts';
 import {
   assessEmptyStart,
   emptyStartText,
   type EmptyStart,
   type PeerKnowledge,
-} from '../../health/assessment/assess-empty-start.ts';
-import type { Answer } from '../../health/assessment/evidence.ts';
+} from '../../health/assessment/members/assess-empty-start.ts';
+import type { Answer } from '../../health/assessment/members/evidence.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { OwnLog } from './own-log.ts';
 

@@ -1,11 +1,11 @@
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { walDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import { readWal } from '../../etcd/wal/read-wal.ts';
-import { hasLog } from '../../etcd/wal/wal-entries.ts';
-import type { KnownMember, LineageRecord } from '../../formats/generation.ts';
-import type { KnownMemberAnswer, MemberFacts } from '../../formats/membership.ts';
-import type { PeerParams } from '../../formats/peer-methods.ts';
-import { quorumOfMember } from '../../health/assessment/member-quorum.ts';
+import { readWal } from '../../etcd/wal/read/read-wal.ts';
+import { hasLog } from '../../etcd/wal/records/wal-entries.ts';
+import type { KnownMember, LineageRecord } from '../../formats/cluster/generation.ts';
+import type { PeerParams } from '../../formats/methods/peer-methods.ts';
+import type { KnownMemberAnswer, MemberFacts } from '../../formats/recovery/membership.ts';
+import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 
 interface Knowledge {
   readonly directories: DataDirectories;

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { systemClock } from '../../base/clock.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import { memberPathsOf, type DataDirectories, type MemberPaths } from '../../etcd/data-directory/paths.ts';
 import { hasBlankLog, removeBlankLog } from '../../etcd/data-directory/wiped.ts';
-import { readFounding } from '../../etcd/wal/read-beginning.ts';
-import type { LineageRecord } from '../../formats/generation.ts';
+import { readFounding } from '../../etcd/wal/read/read-beginning.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
 import type { LineageStore } from '../../health/history/lineage-store.ts';
 import { isFoundedAgain } from '../../health/member-data/founded-alone.ts';
 import { findLogStart, isRefilled } from '../../health/member-data/refilled-log.ts';

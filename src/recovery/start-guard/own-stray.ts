@@ -1,8 +1,8 @@
 import type { Backup } from '../../backup/take/take-snapshot.ts';
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { memberPathsOf, walDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import type { LineageRecord } from '../../formats/generation.ts';
-import { listsAmongOthers, strayText } from '../../health/assessment/find-strays.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
+import { listsAmongOthers, strayText } from '../../health/assessment/members/find-strays.ts';
 import {
   isFoundedAgain,
   isFoundedAlone,

@@ -1,14 +1,14 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../base/clock.ts';
 import { namesIn } from '../../base/files/directories.ts';
 import { ifPresent } from '../../base/files/if-present.ts';
+import type { Clock } from '../../base/time/clock.ts';
 import { findBucket, rootBucket } from '../../etcd/bbolt/bucket.ts';
 import { readLiveFile } from '../../etcd/bbolt/read-live-file.ts';
 import { databaseIn, snapDirIn, type MemberPaths } from '../../etcd/data-directory/paths.ts';
-import { readPosition } from '../../etcd/mvcc/keyspace-facts.ts';
-import { readWal } from '../../etcd/wal/read-wal.ts';
-import { listSegments } from '../../etcd/wal/segments.ts';
+import { readPosition } from '../../etcd/mvcc/buckets/keyspace-facts.ts';
+import { readWal } from '../../etcd/wal/read/read-wal.ts';
+import { listSegments } from '../../etcd/wal/records/segments.ts';
 
 /** Data that somebody puts back on a fenced host. etcd damages a copy if it starts on a part of it. */
 export class ReturnedData {

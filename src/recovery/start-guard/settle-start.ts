@@ -1,7 +1,7 @@
-import { messageOf } from '../../base/agent-error.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import type { Log } from '../../base/log/log.ts';
-import type { MemberIdentity } from '../../formats/generation.ts';
-import { LOST_DATA } from '../../formats/supervisor-records.ts';
+import type { MemberIdentity } from '../../formats/cluster/generation.ts';
+import { LOST_DATA } from '../../formats/host/supervisor-records.ts';
 import type { Supervisor } from '../../host/supervisor/supervisor.ts';
 import type { CallAgent } from '../../mesh/call-agent.ts';
 import type { EmptyStartGuard } from './empty-start-guard.ts';

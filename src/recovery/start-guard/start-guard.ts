@@ -3,8 +3,8 @@ import { pathExists } from '../../base/files/directories.ts';
 import { writeTextDurably } from '../../base/files/durable-file.ts';
 import { localIdentity } from '../../etcd/data-directory/local-identity.ts';
 import { databaseIn, memberPathsOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import { hasLog } from '../../etcd/wal/wal-entries.ts';
-import type { LineageRecord } from '../../formats/generation.ts';
+import { hasLog } from '../../etcd/wal/records/wal-entries.ts';
+import type { LineageRecord } from '../../formats/cluster/generation.ts';
 import type { EmptyStartGuard } from './empty-start-guard.ts';
 
 interface StartGuard {

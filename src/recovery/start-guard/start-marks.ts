@@ -10,7 +10,7 @@ import {
 import { ifPresent } from '../../base/files/if-present.ts';
 import { readStateFile } from '../../base/files/state-file.ts';
 import { snapDirOf, type DataDirectories } from '../../etcd/data-directory/paths.ts';
-import { startMark, type MemberIdentity } from '../../formats/generation.ts';
+import { startMark, type MemberIdentity } from '../../formats/cluster/generation.ts';
 
 interface MarkDirectories {
   readonly stateDir: string;

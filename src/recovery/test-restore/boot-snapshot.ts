@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { checkStructure } from '../../backup/catalog/check-structure.ts';
-import { AgentError } from '../../base/agent-error.ts';
+import { checkStructure } from '../../backup/catalog/verify/check-structure.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { copyFileDurably } from '../../base/files/copy-file.ts';
 import { databaseOf, snapDirOf } from '../../etcd/data-directory/paths.ts';
-import type { EtcdLimits } from '../../formats/restore-messages.ts';
-import type { PlanDecision } from '../../formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import type { EtcdLimits } from '../../formats/recovery/messages.ts';
+import type { PlanDecision } from '../../formats/recovery/plan.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import {
   ACCESS_DENIED,
   connected,
@@ -20,7 +20,7 @@ import { EtcdEnded } from '../../host/temporary-etcd/etcd-ended.ts';
 import { TEMPORARY_MEMBER } from '../../host/temporary-etcd/etcd-flags.ts';
 import type { EtcdPrograms } from '../../host/temporary-etcd/find-programs.ts';
 import { whileEtcdWorks } from '../../host/temporary-etcd/while-etcd-works.ts';
-import { rehearseGate } from '../restore/rehearse-gate.ts';
+import { rehearseGate } from '../restore/gate/rehearse-gate.ts';
 import type { TestRestoreContext, OnTestRestoreProgress } from './context.ts';
 
 const STALL_KEY = 'restore.prepareStallSeconds';

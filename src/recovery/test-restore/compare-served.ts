@@ -1,5 +1,5 @@
-import { AgentError } from '../../base/agent-error.ts';
-import type { SnapshotManifest } from '../../formats/snapshot-manifest.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
+import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
 import type { Served } from '../../host/temporary-etcd/ask-etcd.ts';
 
 /** Facts that a member restored from the snapshot must serve. */

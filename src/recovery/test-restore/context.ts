@@ -1,13 +1,13 @@
 import type { Catalog } from '../../backup/catalog/catalog.ts';
-import type { Verifier } from '../../backup/catalog/verifier.ts';
+import type { Verifier } from '../../backup/catalog/verify/verifier.ts';
 import type { PointContext } from '../../backup/points/point-context.ts';
-import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log/log.ts';
-import type { LoginSettings } from '../../etcd/client/read-login.ts';
+import type { Clock } from '../../base/time/clock.ts';
+import type { LoginSettings } from '../../etcd/client/connection/read-login.ts';
 import type { BuildMember } from '../../etcd/data-directory/member-builder.ts';
-import type { Progress } from '../../formats/control.ts';
-import type { EtcdLimits } from '../../formats/restore-messages.ts';
-import type { ProgramSources } from '../../host/discovery/etcd-to-run.ts';
+import type { Progress } from '../../formats/methods/control.ts';
+import type { EtcdLimits } from '../../formats/recovery/messages.ts';
+import type { ProgramSources } from '../../host/discovery/programs/etcd-to-run.ts';
 
 export interface TestRestoreContext {
   readonly catalog: Catalog;

@@ -1,4 +1,4 @@
-import { AgentError } from '../../base/agent-error.ts';
+import { AgentError } from '../../base/errors/agent-error.ts';
 import { clearScratch, scratchRoot } from '../../host/temporary-etcd/scratch.ts';
 import type { TestRestoreContext, OnTestRestoreProgress } from './context.ts';
 import { runTestRestore, type TestRestoreReport, type TestRestoreRequest } from './run-test-restore.ts';

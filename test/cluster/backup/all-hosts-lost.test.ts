@@ -2,7 +2,7 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { RUNS_ALL } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';

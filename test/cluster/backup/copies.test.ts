@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/agent-error.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
 import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
-import { readKeyspaceFacts } from '../../../src/etcd/mvcc/keyspace-facts.ts';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
-import type { LabHost } from '../../support/lab-cluster.ts';
+import { readKeyspaceFacts } from '../../../src/etcd/mvcc/buckets/keyspace-facts.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { restoreSnapshot, startRestored } from '../../support/etcd/restore-snapshot.ts';
+import type { LabHost } from '../../support/lab-cluster.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { openHealthyScene, putKeys } from '../restore-scene.ts';
 

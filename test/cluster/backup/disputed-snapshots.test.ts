@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
-import { isDisputed } from '../../../src/formats/snapshot-dispute.ts';
+import { isDisputed } from '../../../src/formats/snapshot/snapshot-dispute.ts';
 import { damageValue } from '../../support/etcd/damage.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';

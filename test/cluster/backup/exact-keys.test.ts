@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { connectEtcd } from '../../../src/etcd/client/client.ts';
-import type { Operation } from '../../../src/etcd/client/transaction.ts';
+import type { Operation } from '../../../src/etcd/client/grpc-calls/transaction.ts';
 import { peakRssMib } from '../../../tools/bench/process-memory.ts';
 import { SeededRandom } from '../../simulation/seeded-random.ts';
 import { RUNS_ALL } from '../../support/all-cases.ts';

@@ -3,8 +3,8 @@ import { cp, mkdir, readdir, readFile, rm, stat, utimes, writeFile } from 'node:
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import {
   contentsOf,

@@ -2,7 +2,7 @@ import { execa } from 'execa';
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { DoctorReport } from '../../../src/formats/doctor-report.ts';
+import type { DoctorReport } from '../../../src/formats/status/doctor-report.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

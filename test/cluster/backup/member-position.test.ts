@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import { memberPathsOf } from '../../../src/etcd/data-directory/paths.ts';
-import { isDisputed } from '../../../src/formats/snapshot-dispute.ts';
+import { isDisputed } from '../../../src/formats/snapshot/snapshot-dispute.ts';
 import { readMemberData } from '../../../src/health/member-data/read-member-data.ts';
 import { variant } from '../../support/all-cases.ts';
 import { putMany } from '../../support/etcd/put-many.ts';

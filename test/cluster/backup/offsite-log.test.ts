@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openStoredLog } from '../../../src/backup/offsite/stored-log.ts';
-import { RemoteCalls } from '../../../src/backup/stores/remote-calls.ts';
+import { openStoredLog } from '../../../src/backup/offsite/stored-log/stored-log.ts';
+import { RemoteCalls } from '../../../src/backup/stores/thread/remote-calls.ts';
 import { makeRecipients } from '../../support/age-recipients.ts';
 import { startHeartbeatServer } from '../../support/heartbeat-server.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { AgentStatus } from '../../../src/formats/control.ts';
+import type { AgentStatus } from '../../../src/formats/methods/control.ts';
 import { startS3Server, whyNoS3Server } from '../../support/stores/s3-server.ts';
 import { openHealthyScene, save, threeOf } from '../restore-scene.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
-import type { DoctorCheck } from '../../../src/formats/doctor-report.ts';
+import type { DoctorCheck } from '../../../src/formats/status/doctor-report.ts';
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { identityFiles } from '../../../src/host/identity/own-identity.ts';
 import { formerAgentsIn, recoveryText } from '../../../src/host/identity/recovery-file.ts';

@@ -1,9 +1,9 @@
 import { open, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
-import type { ReachedPoint } from '../../../src/formats/point.ts';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
-import { isConfirmed } from '../../../src/formats/snapshot-dispute.ts';
+import type { ReachedPoint } from '../../../src/formats/log/point.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
+import { isConfirmed } from '../../../src/formats/snapshot/snapshot-dispute.ts';
 import { variant } from '../../support/all-cases.ts';
 import { damageBranch } from '../../support/etcd/damage.ts';
 import { putMany } from '../../support/etcd/put-many.ts';

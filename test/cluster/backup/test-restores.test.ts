@@ -2,11 +2,11 @@ import { existsSync } from 'node:fs';
 import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { TestRestoreResult } from '../../../src/formats/snapshot-results.ts';
+import type { TestRestoreResult } from '../../../src/formats/snapshot/snapshot-results.ts';
 import { randomFrom, writeAtRandom } from '../../integration/etcd/data-directory/random-writes.ts';
 import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
-import { processesNaming, type LabHost } from '../../support/lab-cluster.ts';
 import { makeUnbootable } from '../../support/etcd/unbootable.ts';
+import { processesNaming, type LabHost } from '../../support/lab-cluster.ts';
 import {
   clusterIdAt,
   contentsOf,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { LabCluster } from '../../support/lab-cluster.ts';
 import { openHealthyScene, putKeys, save } from '../restore-scene.ts';
 

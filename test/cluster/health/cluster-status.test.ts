@@ -2,9 +2,9 @@ import { execa } from 'execa';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { withoutRawText } from '../../../src/base/messages/raw-text.ts';
+import { withoutRawText } from '../../../src/base/text/raw-text.ts';
 import { clusterStatusText } from '../../../src/cli/host/cluster-status.ts';
-import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
+import type { ClusterStatus } from '../../../src/formats/status/cluster-status.ts';
 import { RELEASE } from '../../package/package-files.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import {

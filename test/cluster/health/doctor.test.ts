@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { doctorReport, type DoctorReport } from '../../../src/formats/doctor-report.ts';
+import { doctorReport, type DoctorReport } from '../../../src/formats/status/doctor-report.ts';
 import { CHECK_IDS } from '../../../src/health/doctor/checks/check.ts';
 import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import { freePorts } from '../../support/free-port.ts';

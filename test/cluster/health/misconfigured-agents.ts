@@ -3,10 +3,10 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
-import type { OperationView } from '../../../src/formats/operation-view.ts';
+import type { OperationView } from '../../../src/formats/recovery/operation-view.ts';
+import type { OperationPlan } from '../../../src/formats/recovery/plan.ts';
 import type { LabHost, LabOptions } from '../../support/lab-cluster.ts';
 import { openHealthyScene, PATIENT, run, type Scene } from '../restore-scene.ts';
-import type { OperationPlan } from '../../../src/formats/restore-plan.ts';
 
 export type AgentConfig = Record<string, Record<string, unknown>>;
 /** Changes the configuration of one agent. */

@@ -4,14 +4,14 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { METRICS } from '../../../src/agent/monitoring/metric-definitions.ts';
-import { FORMER_METRICS } from '../../../src/formats/former-names.ts';
+import { FORMER_METRICS } from '../../../src/formats/earlier-releases/former-names.ts';
 import { lineOf } from '../../../src/recovery/restore/journal/journal-lines.ts';
 import { makeCertificates } from '../../support/certificates.ts';
-import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { freeze } from '../../support/host/freeze-process.ts';
 import type { LabHost, LabOptions } from '../../support/lab-cluster.ts';
 import { HAS_PROMTOOL, promtool } from '../../support/promtool.ts';
 import { scrape, type Scraped } from '../../support/scrape.ts';
+import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   loseMembers,

@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { PROBE_NAME } from '../../../src/backup/stores/s3-probe.ts';
-import type { ControlResult } from '../../../src/formats/control.ts';
+import { PROBE_NAME } from '../../../src/backup/stores/s3/s3-probe.ts';
+import type { ControlResult } from '../../../src/formats/methods/control.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { startS3Front, type Habits } from '../../support/stores/s3-front.ts';
 import { startS3Server, whyNoS3Server } from '../../support/stores/s3-server.ts';

@@ -1,4 +1,4 @@
-import { clusterStatus, type ClusterStatus } from '../../../src/formats/cluster-status.ts';
+import { clusterStatus, type ClusterStatus } from '../../../src/formats/status/cluster-status.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 
 /** Returns the state that a new viewer of the page gets. */

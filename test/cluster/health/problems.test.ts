@@ -2,7 +2,7 @@ import { mkdir, readFile, rename, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { databaseOf } from '../../../src/etcd/data-directory/paths.ts';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { variant } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { damageValue } from '../../support/etcd/damage.ts';

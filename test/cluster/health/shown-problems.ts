@@ -2,7 +2,7 @@ import { execa } from 'execa';
 import { dirname } from 'node:path';
 import { expect } from 'vitest';
 import { levelOf } from '../../../src/agent/page/level.ts';
-import type { StatusProblem, ProblemId, RepairStep } from '../../../src/formats/problem.ts';
+import type { StatusProblem, ProblemId, RepairStep } from '../../../src/formats/status/problem.ts';
 import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';

@@ -1,8 +1,8 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readWal } from '../../../src/etcd/wal/read-wal.ts';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import { readWal } from '../../../src/etcd/wal/read/read-wal.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { variant } from '../../support/all-cases.ts';
 import { etcdctl } from '../../support/etcd/etcd-process.ts';
 import { replayWholeLog } from '../../support/etcd/replay-whole-log.ts';

@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { variant } from '../../support/all-cases.ts';
 import { freeze } from '../../support/host/freeze-process.ts';
 import { processesNaming, type LabHost } from '../../support/lab-cluster.ts';

@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { canonicalSha256 } from '../../../src/formats/canonical-json.ts';
-import type { PlanHost, RestorePlan } from '../../../src/formats/restore-plan.ts';
-import { ask, impersonate } from '../setup/impersonate.ts';
+import { canonicalSha256 } from '../../../src/formats/fields/canonical-json.ts';
+import type { PlanHost, RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { openHealthyScene, PATIENT, plan, putKeys, save, threeOf } from '../restore-scene.ts';
+import { ask, impersonate } from '../setup/impersonate.ts';
 
 /** The plan with other facts about one host, and with the right hash. */
 function withHost(made: RestorePlan, agent: string, changes: Partial<PlanHost>): RestorePlan {

@@ -1,7 +1,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { expect } from 'vitest';
-import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
-import { doctorReport } from '../../../src/formats/doctor-report.ts';
+import type { ClusterStatus } from '../../../src/formats/status/cluster-status.ts';
+import { doctorReport } from '../../../src/formats/status/doctor-report.ts';
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import type { KnownAgent } from '../../../src/host/identity/known-agents.ts';
 import { readIdentity, writeAgents } from '../../../src/host/identity/own-identity.ts';

@@ -3,7 +3,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { walDirOf } from '../../../src/etcd/data-directory/paths.ts';
-import { hasLog } from '../../../src/etcd/wal/wal-entries.ts';
+import { hasLog } from '../../../src/etcd/wal/records/wal-entries.ts';
 import { readIdentity, writeAgents } from '../../../src/host/identity/own-identity.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { variant } from '../../support/all-cases.ts';

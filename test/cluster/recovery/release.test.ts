@@ -1,8 +1,8 @@
 import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { ControlResult } from '../../../src/formats/control.ts';
-import type { OperationPlan } from '../../../src/formats/restore-plan.ts';
+import type { ControlResult } from '../../../src/formats/methods/control.ts';
+import type { OperationPlan } from '../../../src/formats/recovery/plan.ts';
 import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';

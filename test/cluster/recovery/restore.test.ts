@@ -1,7 +1,7 @@
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { expectedRevision } from '../../../src/recovery/restore/expected-cluster.ts';
+import { expectedRevision } from '../../../src/recovery/restore/operation/expected-cluster.ts';
 import { variant } from '../../support/all-cases.ts';
 import { etcdThatMayFail, flags } from '../obstacles.ts';
 import {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { expectedRevision } from '../../../src/recovery/restore/expected-cluster.ts';
+import { expectedRevision } from '../../../src/recovery/restore/operation/expected-cluster.ts';
 import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import {

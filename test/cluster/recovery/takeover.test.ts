@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import type { OperationView } from '../../../src/formats/operation-view.ts';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import type { OperationView } from '../../../src/formats/recovery/operation-view.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { etcdThatMayFail, etcdThatWaits, flags } from '../obstacles.ts';

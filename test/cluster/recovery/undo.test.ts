@@ -1,8 +1,8 @@
 import { access, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { ERROR_CODES } from '../../../src/base/error-codes.ts';
-import type { OperationPlan } from '../../../src/formats/restore-plan.ts';
+import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
+import type { OperationPlan } from '../../../src/formats/recovery/plan.ts';
 import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { etcdThatMayFail, refuseNothing, refuseWithout } from '../obstacles.ts';

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
+import type { ClusterStatus } from '../../../src/formats/status/cluster-status.ts';
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { formatToken, parseToken } from '../../../src/mesh/invitation/token-text.ts';

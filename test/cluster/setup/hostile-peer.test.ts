@@ -3,9 +3,8 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { formatManifest, type SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import { formatManifest, type SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
-import { ask, impersonate } from './impersonate.ts';
 import {
   clusterIdAt,
   contentsOf,
@@ -20,6 +19,7 @@ import {
   threeOf,
   untilQuorumIsLost,
 } from '../restore-scene.ts';
+import { ask, impersonate } from './impersonate.ts';
 
 const FORGED = '20990101T000000Z-abcdef';
 const FORGED_CLUSTER = 'f'.repeat(16);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { doctorReport } from '../../../src/formats/doctor-report.ts';
+import { doctorReport } from '../../../src/formats/status/doctor-report.ts';
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { freePorts } from '../../support/free-port.ts';

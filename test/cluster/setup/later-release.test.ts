@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { canonicalJson, canonicalSha256 } from '../../../src/formats/canonical-json.ts';
+import { canonicalJson, canonicalSha256 } from '../../../src/formats/fields/canonical-json.ts';
 import { textToSign } from '../../../src/formats/offsite/copy-manifest.ts';
 import { signText } from '../../../src/mesh/agent-signature.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';

@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { TestRestoreResult } from '../../../src/formats/snapshot-results.ts';
-import type { OperationPlan } from '../../../src/formats/restore-plan.ts';
+import type { OperationPlan } from '../../../src/formats/recovery/plan.ts';
+import type { TestRestoreResult } from '../../../src/formats/snapshot/snapshot-results.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   clusterIdAt,

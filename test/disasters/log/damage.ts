@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { clusterAtRisk } from '../../../src/health/assessment/writes-at-risk.ts';
+import { clusterAtRisk } from '../../../src/health/assessment/protection/writes-at-risk.ts';
 import { recoveryText } from '../../../src/host/identity/recovery-file.ts';
 import { SeededRandom } from '../../simulation/seeded-random.ts';
 import { fill, makeRoom, mountSmallDisk } from '../../support/host/small-disk.ts';

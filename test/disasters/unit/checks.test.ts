@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
+import type { ClusterStatus } from '../../../src/formats/status/cluster-status.ts';
 import {
   checkLook,
   checkNothingLost,
@@ -7,8 +7,12 @@ import {
   checkRestoreEnd,
   checkRevisions,
   greenViews,
+  type Look,
+  type PlanOutcome,
+  type RestoreEnd,
+  type Revisions,
+  type Violation,
 } from '../checks.ts';
-import type { Look, PlanOutcome, RestoreEnd, Revisions, Violation } from '../checks.ts';
 
 type Row<T> = readonly [name: string, change: Partial<T>, violated: readonly number[]];
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect } from 'vitest';
 import { stringify } from 'yaml';
-import { programsIn } from '../../../src/host/discovery/programs-in.ts';
+import { programsIn } from '../../../src/host/discovery/programs/programs-in.ts';
 import { until } from '../../support/until.ts';
 import type { HostLab } from '../host-lab.ts';
 import { statusOf } from '../host-scene.ts';

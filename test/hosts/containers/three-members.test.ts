@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { nodesOf } from '../../kubernetes/kubernetes-lab.ts';
 import { variant } from '../../support/all-cases.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

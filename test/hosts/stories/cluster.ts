@@ -1,6 +1,6 @@
 import { appendFile } from 'node:fs/promises';
 import { expect } from 'vitest';
-import type { DoctorReport } from '../../../src/formats/doctor-report.ts';
+import type { DoctorReport } from '../../../src/formats/status/doctor-report.ts';
 import { documentedCommands } from '../documented-commands.ts';
 import { etcdctl, setUpEtcd } from '../host-scene.ts';
 import { PATIENT, type Host } from '../host.ts';

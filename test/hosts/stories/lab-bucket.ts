@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { PutBucketVersioningCommand } from '@aws-sdk/client-s3';
 import { execa } from 'execa';
-import { openS3Client } from '../../../src/backup/stores/s3-client.ts';
+import { openS3Client } from '../../../src/backup/stores/s3/s3-client.ts';
 import { readPage } from '../../support/markdown.ts';
 import { startS3Front } from '../../support/stores/s3-front.ts';
 import { startS3Server } from '../../support/stores/s3-server.ts';

@@ -1,7 +1,7 @@
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { isBuilt, pinnedReleases, programsOf } from '../../../tools/programs/etcd-releases.ts';
 import { systemEtcd } from '../../../tools/programs/provide-etcd.ts';
 import { RUNS_ALL, variant, withVariants } from '../../support/all-cases.ts';

@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import { execa, execaSync } from 'execa';
 import { expect, test } from 'vitest';
 import { createNotifier } from '../../../src/agent/notify.ts';
-import { systemClock } from '../../../src/base/clock.ts';
 import { createLogger } from '../../../src/base/log/logger.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 /**

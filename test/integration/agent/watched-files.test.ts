@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { openStateProbe } from '../../../src/agent/monitoring/state-probe.ts';
 import { readCertificateExpiries } from '../../../src/agent/parts/certificate-expiry.ts';
-import { systemClock } from '../../../src/base/clock.ts';
-import { parseConfig } from '../../../src/host/config/load-config.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { parseConfig } from '../../../src/host/config/load/load-config.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

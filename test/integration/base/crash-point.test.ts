@@ -7,8 +7,8 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts';
 /** A process that passes the places `a`, `b`, `a`, `c`, and says so. */
 async function passes(env: Record<string, string>): Promise<{ signal?: string; stdout: string }> {
   const program = `
-    const { crashPoints } = await import('./src/base/crash-point.ts');
-    const { takeEnvironment } = await import('./src/host/config/environment.ts');
+    const { crashPoints } = await import('./src/base/tasks/crash-point.ts');
+    const { takeEnvironment } = await import('./src/host/config/load/environment.ts');
     const pass = crashPoints(takeEnvironment().crash);
     for (const name of ['a', 'b', 'a', 'c']) { pass(name); console.log(name); }
   `;

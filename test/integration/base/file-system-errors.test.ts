@@ -5,8 +5,8 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { asAgentError, type AgentError } from '../../../src/base/agent-error.ts';
-import { atPath } from '../../../src/base/file-system-error.ts';
+import { asAgentError, type AgentError } from '../../../src/base/errors/agent-error.ts';
+import { atPath } from '../../../src/base/errors/file-system-error.ts';
 import {
   canSyncDirectory,
   requireDirectorySync,

@@ -1,7 +1,7 @@
 import { getPriority } from 'node:os';
 import { threadId } from 'node:worker_threads';
-import { AgentError } from '../../../src/base/agent-error.ts';
-import type { OnBytes } from '../../../src/base/hash-file.ts';
+import type { OnBytes } from '../../../src/base/encodings/hash-file.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
 import { serveThreadJob } from '../../../src/base/threads/serve-thread-job.ts';
 
 serveThreadJob({

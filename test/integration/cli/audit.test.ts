@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { type Clock, systemClock } from '../../../src/base/clock.ts';
+import { type Clock, systemClock } from '../../../src/base/time/clock.ts';
 import { auditPath } from '../../../src/host/audit/audit-files.ts';
 import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import type { AuditVerdict } from '../../../src/host/audit/verify-audit.ts';

@@ -4,10 +4,10 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import * as z from 'zod';
-import { AgentError } from '../../../src/base/agent-error.ts';
-import type { ErrorCode } from '../../../src/base/error-codes.ts';
-import type { ControlParams } from '../../../src/formats/control.ts';
-import { operationView } from '../../../src/formats/operation-view.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
+import type { ErrorCode } from '../../../src/base/errors/error-codes.ts';
+import type { ControlParams } from '../../../src/formats/methods/control.ts';
+import { operationView } from '../../../src/formats/recovery/operation-view.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import {

@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
 import type { ControlHandlers } from '../../../src/agent/http/control-handlers.ts';
-import type { ControlMethod, ControlResult } from '../../../src/formats/control.ts';
+import type { ControlMethod, ControlResult } from '../../../src/formats/methods/control.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import {

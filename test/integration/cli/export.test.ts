@@ -2,7 +2,7 @@ import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { ControlHandlers } from '../../../src/agent/http/control-handlers.ts';
-import { AgentError } from '../../../src/base/agent-error.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

@@ -1,7 +1,7 @@
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import type { ControlParams } from '../../../src/formats/control.ts';
-import { commandTexts } from '../../../src/formats/next-command.ts';
+import type { ControlParams } from '../../../src/formats/methods/control.ts';
+import { commandTexts } from '../../../src/formats/status/next-command.ts';
 import {
   openTakeover,
   type CoordinatorEvent,

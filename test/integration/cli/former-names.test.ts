@@ -1,9 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/agent-error.ts';
-import type { ErrorCode } from '../../../src/base/error-codes.ts';
-import type { ControlParams } from '../../../src/formats/control.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
+import type { ErrorCode } from '../../../src/base/errors/error-codes.ts';
+import type { ControlParams } from '../../../src/formats/methods/control.ts';
 import { typed, type Finished } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import {

@@ -1,9 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { callUrl } from '../../../src/backup/stores/call-url.ts';
-import { systemClock, type Clock } from '../../../src/base/clock.ts';
-import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
-import type { RecoveryVerdict } from '../../../src/formats/log-status.ts';
+import { callUrl } from '../../../src/backup/stores/s3/call-url.ts';
+import { systemClock, type Clock } from '../../../src/base/time/clock.ts';
+import type { RecoveryVerdict } from '../../../src/formats/log/log-status.ts';
+import type { ClusterStatus } from '../../../src/formats/status/cluster-status.ts';
 import { summarizeCluster } from '../../../src/health/advice/summarize-cluster.ts';
 import { variant } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';

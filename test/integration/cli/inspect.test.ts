@@ -3,7 +3,7 @@ import { copyFile, open, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { hashFile } from '../../../src/base/hash-file.ts';
+import { hashFile } from '../../../src/base/encodings/hash-file.ts';
 import { typed } from '../../support/command-line.ts';
 import { etcdGateway } from '../../support/etcd/etcd-gateway.ts';
 import { startEtcd } from '../../support/etcd/etcd-process.ts';

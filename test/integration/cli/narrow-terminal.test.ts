@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { execa, execaSync } from 'execa';
 import { describe, expect, test } from 'vitest';
-import { shellWord } from '../../../src/base/shell-word.ts';
+import { shellWord } from '../../../src/base/text/shell-word.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import { PLAN_HASH, samplePlan } from '../../support/control-samples.ts';
 import { LIFEBOAT } from '../../support/lab-cluster.ts';

@@ -1,8 +1,8 @@
 import { execa, execaSync } from 'execa';
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/agent-error.ts';
-import type { OperationView } from '../../../src/formats/operation-view.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
+import type { OperationView } from '../../../src/formats/recovery/operation-view.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import {
   finishedView,

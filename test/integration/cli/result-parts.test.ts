@@ -3,7 +3,7 @@ import { request, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 import { callAgent } from '../../../src/cli/control-client.ts';
-import { PARTS_HEADER } from '../../../src/formats/result-parts.ts';
+import { PARTS_HEADER } from '../../../src/formats/earlier-releases/result-parts.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 
 const { signal } = new AbortController();

@@ -4,8 +4,8 @@ import { retentionHandlers } from '../../../src/agent/control/retention-handlers
 import { snapshotHandlers } from '../../../src/agent/control/snapshot-handlers.ts';
 import type { AgentParts } from '../../../src/agent/parts/agent-parts.ts';
 import type { Catalog } from '../../../src/backup/catalog/catalog.ts';
-import { systemClock } from '../../../src/base/clock.ts';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { ControlHandlers } from '../../../src/agent/http/control-handlers.ts';
-import type { ControlMethod } from '../../../src/formats/control.ts';
+import type { ControlMethod } from '../../../src/formats/methods/control.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 

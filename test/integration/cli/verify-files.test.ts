@@ -1,7 +1,7 @@
 import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { formatManifest } from '../../../src/formats/snapshot-manifest.ts';
+import { formatManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { typed } from '../../support/command-line.ts';
 import { startControlAgent } from '../../support/control-agent.ts';
 import { damageBranch, damageValue, sha256Of, unpackFixture } from '../../support/etcd/damage.ts';

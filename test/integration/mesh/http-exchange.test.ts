@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/agent-error.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
 import { HttpExchange } from '../../../src/mesh/files/http-exchange.ts';
 
 const HEAD = 'HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n';

@@ -4,7 +4,7 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
 import { expect, test } from 'vitest';
-import { type Clock, systemClock } from '../../../src/base/clock.ts';
+import { type Clock, systemClock } from '../../../src/base/time/clock.ts';
 import { fingerprintOf } from '../../../src/host/identity/known-agents.ts';
 import { openMesh } from '../../../src/mesh/mesh.ts';
 import { makeCertificates, renewCertificate } from '../../support/certificates.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { systemClock } from '../../../src/base/clock.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
 import type { MeshOptions } from '../../../src/mesh/mesh-options.ts';
 import { openMesh, type Mesh } from '../../../src/mesh/mesh.ts';
 import { makeCertificates, type Certificates } from '../../support/certificates.ts';

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../src/base/agent-error.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
 import { deferred, expectState, lastErrorOf, makeFleet, NEVER, openHandles, stateOf } from './meshes.ts';
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { systemClock } from '../../../src/base/clock.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
 import { AuditLog } from '../../../src/host/audit/audit-log.ts';
 import { endOfTrust, NO_SIGNERS, withDistrust } from '../../../src/host/identity/signers.ts';
 import { SignerList } from '../../../src/mesh/signer-list.ts';

@@ -1,6 +1,6 @@
-import type { Generation } from '../../../src/formats/generation.ts';
-import type { LogEnd } from '../../../src/formats/snapshot-manifest.ts';
-import type { ClusterEvidence, HostEvidence } from '../../../src/health/assessment/evidence.ts';
+import type { Generation } from '../../../src/formats/cluster/generation.ts';
+import type { LogEnd } from '../../../src/formats/snapshot/snapshot-manifest.ts';
+import type { ClusterEvidence, HostEvidence } from '../../../src/health/assessment/members/evidence.ts';
 import { sampleManifest } from '../../support/sample-manifest.ts';
 import {
   isInQuorum,

@@ -1,8 +1,8 @@
-import type { Proposal, RestorePlan } from '../../../src/formats/restore-plan.ts';
-import type { ClusterAssessment } from '../../../src/health/assessment/assess-cluster.ts';
-import type { Loss } from '../../../src/health/assessment/assess-loss.ts';
-import type { ClusterEvidence } from '../../../src/health/assessment/evidence.ts';
 import type { SnapshotPosition } from '../../../src/backup/histories/ancestry.ts';
+import type { Proposal, RestorePlan } from '../../../src/formats/recovery/plan.ts';
+import type { ClusterAssessment } from '../../../src/health/assessment/assess-cluster.ts';
+import type { Loss } from '../../../src/health/assessment/loss/assess-loss.ts';
+import type { ClusterEvidence } from '../../../src/health/assessment/members/evidence.ts';
 import { evidenceOf, logEndOf } from './collect-evidence.ts';
 import {
   hasQuorum,

@@ -1,13 +1,13 @@
 import { majorityOf } from '../../../src/base/majority.ts';
-import type { GateFacts } from '../../../src/formats/restore-messages.ts';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
-import { compareEpochs } from '../../../src/recovery/restore/epochs.ts';
-import { expectedRevision } from '../../../src/recovery/restore/expected-cluster.ts';
+import type { GateFacts } from '../../../src/formats/recovery/messages.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
+import { evaluateWrites, evaluateGate } from '../../../src/recovery/restore/gate/gate-verdict.ts';
+import { compareEpochs } from '../../../src/recovery/restore/operation/epochs.ts';
+import { expectedRevision } from '../../../src/recovery/restore/operation/expected-cluster.ts';
 import {
   expectedIdentity,
   type ExpectedIdentity,
-} from '../../../src/recovery/restore/gate/expected-identity.ts';
-import { evaluateWrites, evaluateGate } from '../../../src/recovery/restore/gate/gate-verdict.ts';
+} from '../../../src/recovery/restore/operation/expected-identity.ts';
 import { servedHosts } from '../../../src/recovery/restore/protocol/coordinator-state.ts';
 import { GATE_TIMEOUT_MS, type RestoreWorld } from '../restore-world.ts';
 import type { SimulatedCoordinator } from './simulated-coordinator.ts';

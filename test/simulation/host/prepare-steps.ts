@@ -1,4 +1,4 @@
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { isPlannedFile } from '../../../src/recovery/restore/plan/choose-snapshot.ts';
 import { CallFailed } from '../accidents.ts';
 import type { SimulatedSnapshots } from './simulated-snapshots.ts';

@@ -1,14 +1,14 @@
-import type { Epoch, JournalEntry, TakeoverOrder } from '../../../src/formats/restore-journal.ts';
+import type { Epoch, JournalEntry, TakeoverOrder } from '../../../src/formats/recovery/journal.ts';
 import type {
   KnownOutcome,
   OperatorRequest,
   ParticipantReport,
-} from '../../../src/formats/restore-messages.ts';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
-import { compareEpochs } from '../../../src/recovery/restore/epochs.ts';
+} from '../../../src/formats/recovery/messages.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { participantEntries } from '../../../src/recovery/restore/journal/journal-entries.ts';
 import { foldJournal } from '../../../src/recovery/restore/journal/replay-journal.ts';
-import { isClosed } from '../../../src/recovery/restore/phases.ts';
+import { compareEpochs } from '../../../src/recovery/restore/operation/epochs.ts';
+import { isClosed } from '../../../src/recovery/restore/operation/phases.ts';
 import {
   hasRetired,
   openCoordinator,
@@ -20,13 +20,13 @@ import { refusalOf } from '../../../src/recovery/restore/protocol/operator-reque
 import { openLateParticipant, openParticipant } from '../../../src/recovery/restore/protocol/participant.ts';
 import { CallFailed } from '../accidents.ts';
 import type { Request } from '../messages.ts';
-import type { SnapshotPlace } from './prepare-steps.ts';
 import type { Rules } from '../rules.ts';
+import type { SnapshotPlace } from './prepare-steps.ts';
 import { SimulatedCoordinator } from './simulated-coordinator.ts';
 import type { SimulatedMachine } from './simulated-machine.ts';
 import { SimulatedParticipant } from './simulated-participant.ts';
-import type { OtherHosts } from './simulated-step.ts';
 import type { SimulatedSnapshots } from './simulated-snapshots.ts';
+import type { OtherHosts } from './simulated-step.ts';
 
 export interface AgentSurroundings {
   readonly host: string;

@@ -1,5 +1,5 @@
-import type { JournalEntry } from '../../../src/formats/restore-journal.ts';
-import type { ParticipantReport } from '../../../src/formats/restore-messages.ts';
+import type { JournalEntry } from '../../../src/formats/recovery/journal.ts';
+import type { ParticipantReport } from '../../../src/formats/recovery/messages.ts';
 import { coordinatorEntries } from '../../../src/recovery/restore/journal/journal-entries.ts';
 import {
   follows,

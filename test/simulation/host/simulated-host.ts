@@ -4,16 +4,16 @@ import type {
   JournalEntry,
   TakeoverOrder,
   Vote,
-} from '../../../src/formats/restore-journal.ts';
-import type { FoundState, RestorePlan } from '../../../src/formats/restore-plan.ts';
+} from '../../../src/formats/recovery/journal.ts';
+import type { FoundState, RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { HostDown } from '../accidents.ts';
 import type { Request } from '../messages.ts';
 import type { Rules } from '../rules.ts';
 import { SimulatedAgent } from './simulated-agent.ts';
 import { SimulatedJournal } from './simulated-journal.ts';
 import { SimulatedMachine } from './simulated-machine.ts';
-import type { OtherHosts } from './simulated-step.ts';
 import type { SimulatedSnapshots } from './simulated-snapshots.ts';
+import type { OtherHosts } from './simulated-step.ts';
 
 /** A forced outcome, with the epoch of the coordinator that applies it. */
 export interface Forced {

@@ -1,4 +1,4 @@
-import type { JournalEntry } from '../../../src/formats/restore-journal.ts';
+import type { JournalEntry } from '../../../src/formats/recovery/journal.ts';
 import { lineOf, parseLines } from '../../../src/recovery/restore/journal/journal-lines.ts';
 import { Breach, CallFailed, HostDown } from '../accidents.ts';
 

@@ -1,9 +1,9 @@
-import type { FoundState } from '../../../src/formats/restore-plan.ts';
+import type { FoundState } from '../../../src/formats/recovery/plan.ts';
+import type { Grade } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { Breach } from '../accidents.ts';
 import { SimulatedDirectories } from './simulated-directories.ts';
 import { SimulatedPods } from './simulated-pods.ts';
 import type { SimulatedSnapshots } from './simulated-snapshots.ts';
-import type { Grade } from '../../../src/formats/snapshot-manifest.ts';
 
 export type DataSet = 'old' | 'new';
 

@@ -1,22 +1,22 @@
-import type { Epoch, JournalEntry } from '../../../src/formats/restore-journal.ts';
-import { compareEpochs } from '../../../src/recovery/restore/epochs.ts';
+import type { Epoch, JournalEntry } from '../../../src/formats/recovery/journal.ts';
 import { participantEntries } from '../../../src/recovery/restore/journal/journal-entries.ts';
 import type { FoldedJournal } from '../../../src/recovery/restore/journal/replay-journal.ts';
-import type { WorkingPhase } from '../../../src/recovery/restore/phases.ts';
-import type {
-  ParticipantEvent,
-  ParticipantTransition,
-  ParticipantState,
-} from '../../../src/recovery/restore/protocol/participant.ts';
+import { compareEpochs } from '../../../src/recovery/restore/operation/epochs.ts';
+import type { WorkingPhase } from '../../../src/recovery/restore/operation/phases.ts';
 import {
   beginsDowntime,
   STARTED_ON_NEW_DATA,
   stepKey,
   type StepKey,
-} from '../../../src/recovery/restore/step-names.ts';
+} from '../../../src/recovery/restore/operation/step-names.ts';
+import type {
+  ParticipantEvent,
+  ParticipantTransition,
+  ParticipantState,
+} from '../../../src/recovery/restore/protocol/participant.ts';
 import { Breach, CallFailed } from '../accidents.ts';
-import type { SnapshotPlace } from './prepare-steps.ts';
 import type { Rules } from '../rules.ts';
+import type { SnapshotPlace } from './prepare-steps.ts';
 import type { SimulatedMachine } from './simulated-machine.ts';
 import {
   completeStep,

@@ -1,9 +1,9 @@
-import { withVerification } from '../../../src/backup/catalog/grade.ts';
-import type { FileVerification } from '../../../src/backup/catalog/verifier.ts';
-import { checkStoredFile } from '../../../src/backup/catalog/verify-file.ts';
-import { AgentError } from '../../../src/base/agent-error.ts';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import { withVerification } from '../../../src/backup/catalog/verify/grade.ts';
+import type { FileVerification } from '../../../src/backup/catalog/verify/verifier.ts';
+import { checkStoredFile } from '../../../src/backup/catalog/verify/verify-file.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import { isPlannedFile } from '../../../src/recovery/restore/plan/choose-snapshot.ts';
 import { CallFailed } from '../accidents.ts';
 

@@ -1,5 +1,5 @@
-import type { WorkingPhase } from '../../../src/recovery/restore/phases.ts';
-import { STEP } from '../../../src/recovery/restore/step-names.ts';
+import type { WorkingPhase } from '../../../src/recovery/restore/operation/phases.ts';
+import { STEP } from '../../../src/recovery/restore/operation/step-names.ts';
 import { Breach, CallFailed } from '../accidents.ts';
 import { prepareSteps } from './prepare-steps.ts';
 import {

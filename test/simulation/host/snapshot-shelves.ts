@@ -1,7 +1,7 @@
-import { AgentError } from '../../../src/base/agent-error.ts';
-import type { HostFacts } from '../../../src/formats/host-facts.ts';
-import type { RestorePlan } from '../../../src/formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
+import type { HostFacts } from '../../../src/formats/recovery/host-facts.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import {
   refuseUnverifiedSnapshot,
   type Candidate,

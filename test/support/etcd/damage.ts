@@ -5,7 +5,7 @@ import { gunzipSync } from 'node:zlib';
 import { findBucket, rootBucket } from '../../../src/etcd/bbolt/bucket.ts';
 import { leaves } from '../../../src/etcd/bbolt/cursor.ts';
 import { openPageFile } from '../../../src/etcd/bbolt/page-file.ts';
-import { parseKeyValue } from '../../../src/etcd/mvcc/key-value.ts';
+import { parseKeyValue } from '../../../src/etcd/mvcc/changes/key-value.ts';
 
 /**
  * The offset of the first child's page ID in a branch page: after the page header, key offset and

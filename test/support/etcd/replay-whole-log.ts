@@ -1,12 +1,12 @@
 import { cp, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { continueCrc } from '../../../src/etcd/wal/checksum.ts';
-import { readWal } from '../../../src/etcd/wal/read-wal.ts';
-import { RecordReader, type ChecksumChain } from '../../../src/etcd/wal/record-reader.ts';
-import { openSegment } from '../../../src/etcd/wal/segment-file.ts';
+import { readWal } from '../../../src/etcd/wal/read/read-wal.ts';
+import { continueCrc } from '../../../src/etcd/wal/records/checksum.ts';
+import { RecordReader, type ChecksumChain } from '../../../src/etcd/wal/records/record-reader.ts';
+import { openSegment } from '../../../src/etcd/wal/records/segment-file.ts';
 import { bytesField, framed, varintField } from '../../unit/etcd/wal/log-image.ts';
-import { startEtcd, type RunningEtcd } from './etcd-process.ts';
 import { temporaryDirectory } from '../temporary-directory.ts';
+import { startEtcd, type RunningEtcd } from './etcd-process.ts';
 
 const NEVER = new AbortController().signal;
 const STATE = 3;

@@ -1,6 +1,6 @@
 import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import { walDirOf } from '../../../src/etcd/data-directory/paths.ts';
-import { readWal, type WalFacts } from '../../../src/etcd/wal/read-wal.ts';
+import { readWal, type WalFacts } from '../../../src/etcd/wal/read/read-wal.ts';
 import { freeze } from '../host/freeze-process.ts';
 import { until } from '../until.ts';
 

@@ -1,7 +1,7 @@
 import { execa } from 'execa';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemCodeOf } from '../../../src/base/agent-error.ts';
+import { systemCodeOf } from '../../../src/base/errors/agent-error.ts';
 
 /**
  * Mounts a file system of this size at a directory and keeps the directory's contents. Needs root.

@@ -5,11 +5,11 @@ import { basename, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, vi } from 'vitest';
 import { stringify } from 'yaml';
-import { systemClock } from '../../../src/base/clock.ts';
-import { etcdOfManifest } from '../../../src/host/discovery/pod-etcd.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { etcdOfManifest } from '../../../src/host/discovery/pods/pod-etcd.ts';
 import { processesUsing } from '../../../src/host/procfs/open-files.ts';
-import { parkedPathOf } from '../../../src/host/supervisor/parked-manifest.ts';
 import { openStaticPodSupervisor } from '../../../src/host/supervisor-kinds/static-pod/static-pod-supervisor.ts';
+import { parkedPathOf } from '../../../src/host/supervisor/parked-manifest.ts';
 import { silentLog } from '../silent-log.ts';
 import { temporaryDirectory } from '../temporary-directory.ts';
 import {

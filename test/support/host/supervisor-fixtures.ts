@@ -2,7 +2,7 @@ import { execa } from 'execa';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemClock } from '../../../src/base/clock.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
 import { processesUsing } from '../../../src/host/procfs/open-files.ts';
 import { openCommandSupervisor } from '../../../src/host/supervisor-kinds/command/command-supervisor.ts';
 import {

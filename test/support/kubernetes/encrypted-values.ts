@@ -1,4 +1,4 @@
-import type { EncryptionConfig } from '../../../src/formats/encryption-keys.ts';
+import type { EncryptionConfig } from '../../../src/formats/snapshot/encryption-keys.ts';
 
 export type Provider = EncryptionConfig['resources'][number]['providers'][number];
 

@@ -3,8 +3,8 @@ import { Readable } from 'node:stream';
 import { digestOf, encodeBlock, type LogEntry } from '../../../src/backup/pieces/log-block.ts';
 import type { LogSource, Piece } from '../../../src/backup/pieces/log-source.ts';
 import { encodeHeader, extendedBy, type PieceExtent } from '../../../src/backup/pieces/piece-file.ts';
-import type { MemberStatus } from '../../../src/etcd/client/maintenance.ts';
-import { copyRequests } from '../../../src/etcd/wal/copy-requests.ts';
+import type { MemberStatus } from '../../../src/etcd/client/grpc-calls/maintenance.ts';
+import { copyRequests } from '../../../src/etcd/wal/read/copy-requests.ts';
 
 export type Look = Pick<MemberStatus, 'raftAppliedIndex' | 'revision'> & { readonly atMs: number };
 

@@ -1,7 +1,7 @@
 import { readdir, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DirectoryStore } from '../../../src/backup/stores/directory-store.ts';
-import { systemClock } from '../../../src/base/clock.ts';
+import { DirectoryStore } from '../../../src/backup/stores/directory/directory-store.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
 import type { RemoteStoreFixture } from '../../contract/remote-store-contract.ts';
 import { temporaryDirectory } from '../temporary-directory.ts';
 

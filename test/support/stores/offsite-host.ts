@@ -1,7 +1,7 @@
 import { onTestFinished } from 'vitest';
-import type { OffsiteContext } from '../../../src/backup/offsite/offsite-context.ts';
-import { OwnClaim } from '../../../src/backup/offsite/own-claim.ts';
-import { systemClock } from '../../../src/base/clock.ts';
+import type { OffsiteContext } from '../../../src/backup/offsite/store/offsite-context.ts';
+import { OwnClaim } from '../../../src/backup/offsite/store/own-claim.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
 import { silentLog } from '../silent-log.ts';
 import { temporaryDirectory } from '../temporary-directory.ts';
 

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PutBucketPolicyCommand, S3Client } from '@aws-sdk/client-s3';
 import { execa } from 'execa';
+import type { S3Settings } from '../../../src/backup/stores/remote/remote-settings.ts';
+import { isS3ServerBuilt, pinnedS3Server } from '../../../tools/programs/s3-server-release.ts';
 import { labFailure } from '../../../tools/test-run/lab-failure.ts';
-import type { S3Settings } from '../../../src/backup/stores/remote-settings.ts';
 import type { CertificateFiles } from '../certificates.ts';
 import { freePorts } from '../free-port.ts';
-import { isS3ServerBuilt, pinnedS3Server } from '../../../tools/programs/s3-server-release.ts';
 import { temporaryDirectory } from '../temporary-directory.ts';
 
 /** As in docs/offsite.md. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { execa } from 'execa';
-import type { S3Settings } from '../../../src/backup/stores/remote-settings.ts';
+import type { S3Settings } from '../../../src/backup/stores/remote/remote-settings.ts';
 import { renameDurably } from '../../../src/base/files/durable-file.ts';
 import { cacheRoot } from '../../../tools/programs/etcd-releases.ts';
 import { freePorts } from '../free-port.ts';

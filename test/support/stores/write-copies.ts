@@ -7,14 +7,14 @@ import {
   manifestNameOf,
   nameIn,
   recordNameOf,
-} from '../../../src/backup/offsite/copy-names.ts';
+} from '../../../src/backup/offsite/store/copy-names.ts';
 import {
   formatCopyManifest,
   textToSign,
   type AgentSignature,
   type CopyManifest,
 } from '../../../src/formats/offsite/copy-manifest.ts';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 
 const DATA = 'not a snapshot';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { pageStatus } from '../../../src/agent/monitoring/cluster-watch.ts';
-import type { ClusterStatus } from '../../../src/formats/cluster-status.ts';
+import type { ClusterStatus } from '../../../src/formats/status/cluster-status.ts';
 
 const failure = {
   code: 'GATE_TIMEOUT',

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { PeerCallAudit } from '../../../src/agent/parts/peer-call-audit.ts';
 import { PeerMethods } from '../../../src/agent/parts/peer-methods.ts';
-import { systemClock } from '../../../src/base/clock.ts';
-import { auditEvent, type AuditEvent } from '../../../src/formats/audit-record.ts';
+import { systemClock } from '../../../src/base/time/clock.ts';
+import { auditEvent, type AuditEvent } from '../../../src/formats/host/audit-record.ts';
 
 const NEVER = new AbortController().signal;
 

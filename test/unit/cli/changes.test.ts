@@ -9,7 +9,7 @@ import {
 } from '../../../src/cli/changes/changes-text.ts';
 import { ChangeList, type ChangesInput } from '../../../src/cli/changes/list-changes.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
-import type { ChangeRecord, ChangesResult, KeyChange } from '../../../src/formats/changes.ts';
+import type { ChangeRecord, ChangesResult, KeyChange } from '../../../src/formats/log/changes.ts';
 import { typed } from '../../support/command-line.ts';
 
 type Step = readonly [kind: KeyChange[1], keys: string | readonly string[], second?: number];

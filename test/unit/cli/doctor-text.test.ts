@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { doctorText, verboseDoctorText } from '../../../src/cli/host/doctor-text.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
-import { reportOf, type DoctorCheck, type HostReport } from '../../../src/formats/doctor-report.ts';
+import { reportOf, type DoctorCheck, type HostReport } from '../../../src/formats/status/doctor-report.ts';
 
 const OK: DoctorCheck = { id: 'etcd.member', status: 'ok', found: 'it serves' };
 const SKIPPED: DoctorCheck = { id: 'mesh.clock', status: 'skipped', found: 'no peer is connected' };

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { exitStatusOfError, exitStatusOfPhase } from '../../../src/cli/exit-status.ts';
-import { operationPhase } from '../../../src/formats/restore-journal.ts';
+import { operationPhase } from '../../../src/formats/recovery/journal.ts';
 
 test('each final phase has its own exit status, and other phases are failures', () => {
   const statuses = Object.fromEntries(

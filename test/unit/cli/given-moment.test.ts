@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { momentText } from '../../../src/base/moment-text.ts';
+import { momentText } from '../../../src/base/text/moment-text.ts';
 import { formatLocalTime, givenMomentMs } from '../../../src/cli/terminal/given-moment.ts';
 
 const HOUR_MS = 3_600_000;

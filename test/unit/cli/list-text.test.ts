@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { snapshotListText } from '../../../src/cli/snapshot/list-text.ts';
-import { offsiteListText } from '../../../src/cli/snapshot/offsite-list-text.ts';
 import { auditLinesText, auditLineText } from '../../../src/cli/host/audit-text.ts';
-import { plain } from '../../../src/cli/terminal/colour.ts';
 import { operationBlock } from '../../../src/cli/restore/operation-block.ts';
 import { operationText } from '../../../src/cli/restore/operation-text.ts';
 import { planText } from '../../../src/cli/restore/plan-text.ts';
-import type { SnapshotManifest } from '../../../src/formats/snapshot-manifest.ts';
+import { snapshotListText } from '../../../src/cli/snapshot/manage/list-text.ts';
+import { offsiteListText } from '../../../src/cli/snapshot/manage/offsite-list-text.ts';
+import { plain } from '../../../src/cli/terminal/colour.ts';
+import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
 import {
   finishedView,
   sampleManifest,

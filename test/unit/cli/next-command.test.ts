@@ -10,7 +10,7 @@ import {
   withPrefix,
   type CommandName,
   type NextCommand,
-} from '../../../src/formats/next-command.ts';
+} from '../../../src/formats/status/next-command.ts';
 import { OPERATION } from '../../support/control-samples.ts';
 import { parseOnly, sinks } from './parse-only.ts';
 

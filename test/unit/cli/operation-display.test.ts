@@ -1,10 +1,9 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
-import type { Clock } from '../../../src/base/clock.ts';
-import { changesOf } from '../../../src/cli/restore/change-lines.ts';
-import { openOperationDisplay } from '../../../src/cli/restore/operation-display.ts';
+import type { Clock } from '../../../src/base/time/clock.ts';
+import { changesOf, openOperationDisplay } from '../../../src/cli/restore/operation-display.ts';
 import { PhaseLines } from '../../../src/cli/restore/phase-lines.ts';
-import type { OperationView } from '../../../src/formats/operation-view.ts';
+import type { OperationView } from '../../../src/formats/recovery/operation-view.ts';
 import { finishedView, sampleView } from '../../support/control-samples.ts';
 import { readWritten } from '../../support/etcd/read-written.ts';
 import { until } from '../../support/until.ts';

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { expect, test, vi } from 'vitest';
-import { AgentError } from '../../../src/base/agent-error.ts';
+import { AgentError } from '../../../src/base/errors/agent-error.ts';
 import { errorText } from '../../../src/cli/session.ts';
 import { paintFor } from '../../../src/cli/terminal/colour.ts';
 import { LiveBlock } from '../../../src/cli/terminal/live-block.ts';

@@ -33,9 +33,9 @@ test('only a few files write to the terminal without printableLines', () => {
   const places = placesOf(/\b(stdout|stderr|stream)\.write\((?!printableLines\(|$)/, 'cli');
   expect([...new Set(places.map((place) => place.replace(/:\d+$/, '')))].sort()).toEqual([
     // The exact bytes of a value, for a pipe or a file.
-    'snapshot/keys.ts',
+    'snapshot/read/keys.ts',
     // An empty text, to wait for the earlier lines.
-    'snapshot/restore-exact.ts',
+    'snapshot/restore-keys/restore-exact.ts',
     // These two call `printable` for each line.
     'terminal/live-block.ts',
     'terminal/write-lines.ts',

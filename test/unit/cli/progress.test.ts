@@ -1,8 +1,8 @@
-import { formatAge } from '../../../src/base/age.ts';
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
-import type { Clock } from '../../../src/base/clock.ts';
-import { TransferRate } from '../../../src/base/transfer-rate.ts';
+import { formatAge } from '../../../src/base/text/age.ts';
+import type { Clock } from '../../../src/base/time/clock.ts';
+import { TransferRate } from '../../../src/base/time/transfer-rate.ts';
 import { LiveBlock } from '../../../src/cli/terminal/live-block.ts';
 import { markColours } from '../../../src/cli/terminal/printable.ts';
 import { progressLine } from '../../../src/cli/terminal/progress-line.ts';

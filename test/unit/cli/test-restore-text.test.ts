@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { testRestoreText } from '../../../src/cli/snapshot/test-restore.ts';
+import { testRestoreText } from '../../../src/cli/snapshot/manage/test-restore.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
-import type { TestRestoreResult } from '../../../src/formats/snapshot-results.ts';
+import type { TestRestoreResult } from '../../../src/formats/snapshot/snapshot-results.ts';
 import { sampleManifest } from '../../support/control-samples.ts';
 
 const result: TestRestoreResult = {

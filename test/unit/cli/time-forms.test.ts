@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { afterEach, expect, test, vi } from 'vitest';
-import { formatAge, formatRoughAge } from '../../../src/base/age.ts';
-import { momentText } from '../../../src/base/moment-text.ts';
-import { compactTime } from '../../../src/base/units.ts';
+import { formatAge, formatRoughAge } from '../../../src/base/text/age.ts';
+import { momentText } from '../../../src/base/text/moment-text.ts';
+import { compactTime } from '../../../src/base/text/units.ts';
 import { formatLocalTime, givenMomentMs } from '../../../src/cli/terminal/given-moment.ts';
 import { givenDurationMs, givenTimeMs } from '../../../src/cli/terminal/option-values.ts';
 import { formatClockTime, formatTime } from '../../../src/cli/terminal/times.ts';

@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { ERROR_CODES } from '../../../src/base/error-codes.ts';
+import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
 import { printableLines, verbatim } from '../../../src/cli/terminal/printable.ts';
 import { indent } from '../../../src/cli/terminal/table.ts';
 import { widthOf, wrapLine } from '../../../src/cli/terminal/wrap-line.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { canonicalSha256 } from '../../../src/formats/canonical-json.ts';
-import { parseMessage } from '../../../src/formats/parse-message.ts';
-import { advanceRequest } from '../../../src/formats/restore-messages.ts';
-import { isUndo, operationPlan, type OperationPlan } from '../../../src/formats/restore-plan.ts';
+import { canonicalSha256 } from '../../../src/formats/fields/canonical-json.ts';
+import { parseMessage } from '../../../src/formats/fields/parse-message.ts';
+import { advanceRequest } from '../../../src/formats/recovery/messages.ts';
+import { isUndo, operationPlan, type OperationPlan } from '../../../src/formats/recovery/plan.ts';
 import { lineOf, parseLines } from '../../../src/recovery/restore/journal/journal-lines.ts';
 import { samplePlan, sampleUndo } from '../../support/control-samples.ts';
 

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import * as z from 'zod';
-import { CONTROL_METHODS } from '../../../src/formats/control.ts';
-import { meshFrame, ticketParams, ticketResult } from '../../../src/formats/mesh-frame.ts';
-import { parseMessage } from '../../../src/formats/parse-message.ts';
-import { PEER_METHODS } from '../../../src/formats/peer-methods.ts';
+import { meshFrame, ticketParams, ticketResult } from '../../../src/formats/agents/mesh-frame.ts';
+import { parseMessage } from '../../../src/formats/fields/parse-message.ts';
+import { CONTROL_METHODS } from '../../../src/formats/methods/control.ts';
+import { PEER_METHODS } from '../../../src/formats/methods/peer-methods.ts';
 
 type Schema = z.core.$ZodTypes;
 

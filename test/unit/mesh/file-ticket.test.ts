@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Clock } from '../../../src/base/clock.ts';
+import type { Clock } from '../../../src/base/time/clock.ts';
 import { DownloadTickets } from '../../../src/mesh/files/file-ticket.ts';
 
 function manualClock(): Clock & { time: number } {

@@ -1,5 +1,5 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
 
 /** The error for an ID that is not stored. */
 export function unknownSnapshot(id: string): AgentError {

@@ -1,4 +1,4 @@
-import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
 
 /**
  * The stored snapshots whose comparison with the other members still runs. They must not leave this host

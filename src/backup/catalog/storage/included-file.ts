@@ -1,9 +1,13 @@
 import { join } from 'node:path';
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { writeTextDurably } from '../../../base/files/durable-file.ts';
 import { formatTooNew, readStateFile, setAsideCommand } from '../../../base/files/state-file.ts';
-import { formatIncludedFiles, includedFiles, type IncludedFiles } from '../../../formats/included-files.ts';
-import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import {
+  formatIncludedFiles,
+  includedFiles,
+  type IncludedFiles,
+} from '../../../formats/snapshot/included-files.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
 
 /** In the directory of a snapshot. Earlier releases ignore it, and remove it with the snapshot. */
 export const INCLUDED_FILE = 'files.json';

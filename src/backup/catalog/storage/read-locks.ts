@@ -1,4 +1,4 @@
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 
 /** Shared locks on snapshots, so that none is removed while it is read. */
 export class ReadLocks {

@@ -1,9 +1,9 @@
 import { lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../../base/clock.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { PARTIAL_SUFFIX, removeDurably } from '../../../base/files/durable-file.ts';
-import { isSnapshotId } from '../../../formats/snapshot-manifest.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import { isSnapshotId } from '../../../formats/snapshot/snapshot-manifest.ts';
 import { INCLUDED_FILE } from './included-file.ts';
 
 /** Subdirectory for unfinished downloads from other hosts. */

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError, systemCodeOf } from '../../../base/agent-error.ts';
+import { AgentError, systemCodeOf } from '../../../base/errors/agent-error.ts';
 import {
   PARTIAL_SUFFIX,
   removeDurably,
@@ -10,9 +10,9 @@ import {
   writeTextDurably,
 } from '../../../base/files/durable-file.ts';
 import { readStateFile } from '../../../base/files/state-file.ts';
-import { durableCopy, formatDurableCopy, type DurableCopy } from '../../../formats/durable-copy.ts';
-import type { IncludedFiles } from '../../../formats/included-files.ts';
-import { formatManifest, type SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import { durableCopy, formatDurableCopy, type DurableCopy } from '../../../formats/snapshot/durable-copy.ts';
+import type { IncludedFiles } from '../../../formats/snapshot/included-files.ts';
+import { formatManifest, type SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
 import { writeIncluded } from './included-file.ts';
 import { COPY_FILE, MANIFEST_FILE } from './remove-leftovers.ts';
 

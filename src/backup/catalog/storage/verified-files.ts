@@ -1,8 +1,8 @@
 import { stat } from 'node:fs/promises';
-import type { Clock } from '../../../base/clock.ts';
-import { lookAt } from '../../../base/directory-access.ts';
+import { lookAt } from '../../../base/disks/directory-access.ts';
 import { fileFingerprint } from '../../../base/files/file-fingerprint.ts';
-import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
 
 /** A disk can change bytes without changing the times of the file. So an older verification does not count. */
 const MAX_AGE_MS = 60 * 60_000;

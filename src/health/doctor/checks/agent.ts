@@ -1,4 +1,4 @@
-import { shellWord } from '../../../base/shell-word.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The state directory, as the current user finds it. */

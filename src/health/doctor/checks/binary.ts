@@ -1,4 +1,4 @@
-import { isUntested } from '../../../host/discovery/etcd-release.ts';
+import { isUntested } from '../../../host/discovery/programs/etcd-release.ts';
 import { fail, ok, warn, type Check } from './check.ts';
 
 export interface EtcdProgram {

@@ -1,4 +1,4 @@
-import { shellWord } from '../../../base/shell-word.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
 import { fail, ok, warn, worstOf, type Check, type CheckId } from './check.ts';
 
 /** The content of a certificate, its key and its CA file. */

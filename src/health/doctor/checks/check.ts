@@ -1,6 +1,6 @@
-import type { AgentError } from '../../../base/agent-error.ts';
-import { isUnanswered } from '../../../base/within-time.ts';
-import type { CheckStatus, DoctorCheck } from '../../../formats/doctor-report.ts';
+import type { AgentError } from '../../../base/errors/agent-error.ts';
+import { isUnanswered } from '../../../base/time/within-time.ts';
+import type { CheckStatus, DoctorCheck } from '../../../formats/status/doctor-report.ts';
 
 /** The ids of all checks, in display order. They are public: never rename or reuse one. */
 export const CHECK_IDS = [

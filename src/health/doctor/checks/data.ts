@@ -1,5 +1,5 @@
-import { shellWord } from '../../../base/shell-word.ts';
-import { HINTS } from '../../advice/commands.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import { HINTS } from '../../advice/commands/commands.ts';
 import type { DirectoryFacts } from '../probe-directory.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './check.ts';
 

@@ -1,6 +1,6 @@
-import { shellWord } from '../../../base/shell-word.ts';
-import type { EtcdAccess } from '../../../formats/host-vitals.ts';
-import { certificateFlags } from '../../advice/etcdctl-command.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import type { EtcdAccess } from '../../../formats/status/host-vitals.ts';
+import { certificateFlags } from '../../advice/commands/etcdctl-command.ts';
 import { ok, warn, type Check } from './check.ts';
 
 /** Checks that etcd has no keys of the v2 API, because snapshots do not contain them. */

@@ -1,8 +1,8 @@
-import type { MemberQuorum } from '../../../formats/running-member.ts';
+import type { MemberQuorum } from '../../../formats/cluster/running-member.ts';
 import type { EtcdState } from '../../../host/supervisor/supervisor.ts';
-import { HINTS, STATUS_COMMAND } from '../../advice/commands.ts';
-import type { StoppedEtcd } from '../../advice/explain-stopped-etcd.ts';
-import { snapshotAheadText, type SnapshotAhead } from '../../advice/find-snapshot-ahead.ts';
+import { snapshotAheadText, type SnapshotAhead } from '../../advice/actions/find-snapshot-ahead.ts';
+import { HINTS, STATUS_COMMAND } from '../../advice/commands/commands.ts';
+import type { StoppedEtcd } from '../../advice/stopped-etcd/explain-stopped-etcd.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The status of the member, as read from `etcd.endpoint`. */

@@ -1,6 +1,6 @@
-import { MAX_CLOCK_OFFSET_MS } from '../../../backup/stores/remote-store.ts';
-import { formatCount, formatDuration } from '../../../base/units.ts';
-import { offsiteProblems } from '../../advice/offsite-problems.ts';
+import { MAX_CLOCK_OFFSET_MS } from '../../../backup/stores/remote/remote-store.ts';
+import { formatCount, formatDuration } from '../../../base/text/units.ts';
+import { offsiteProblems } from '../../advice/problems/offsite-problems.ts';
 import type { StoreFacts } from '../context.ts';
 import { fail, ok, warn, worstOf, type Check } from './check.ts';
 import { checkOfProblem } from './problems.ts';

@@ -1,9 +1,9 @@
-import { inviteAgainCommand, inviteAgainText, mismatchText } from '../../../base/key-mismatch.ts';
-import { formatDuration } from '../../../base/units.ts';
-import type { EtcdMember } from '../../../etcd/client/cluster.ts';
-import type { MemberIdentity } from '../../../formats/generation.ts';
+import { inviteAgainCommand, inviteAgainText, mismatchText } from '../../../base/errors/key-mismatch.ts';
+import { formatDuration } from '../../../base/text/units.ts';
+import type { EtcdMember } from '../../../etcd/client/grpc-calls/cluster.ts';
+import type { MemberIdentity } from '../../../formats/cluster/generation.ts';
 import type { LinkState } from '../../../mesh/link-table.ts';
-import { clockOffset, isClockOff, type ClockSample } from '../../assessment/clock-offset.ts';
+import { clockOffset, isClockOff, type ClockSample } from '../../assessment/members/clock-offset.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './check.ts';
 
 /** Checks the link to each peer, and the release of the peer. */

@@ -1,8 +1,8 @@
 import { basename } from 'node:path';
-import { shellWord } from '../../../base/shell-word.ts';
-import { formatBytes } from '../../../base/units.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import { formatBytes } from '../../../base/text/units.ts';
 import type { SetAside } from '../../../etcd/data-directory/list-set-aside.ts';
-import { commandText } from '../../../formats/next-command.ts';
+import { commandText } from '../../../formats/status/next-command.ts';
 import { fail, ok, skipped, warn, type Check } from './check.ts';
 
 /** The kubelet starts etcd from each such file, so the agent could not keep etcd stopped. */

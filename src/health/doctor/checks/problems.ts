@@ -1,11 +1,11 @@
-import { formatBytes, formatCounted } from '../../../base/units.ts';
-import { MAX_HINT_LENGTH } from '../../../formats/doctor-report.ts';
-import type { HostVitals } from '../../../formats/host-vitals.ts';
-import type { ProblemId, RepairStep } from '../../../formats/problem.ts';
-import type { KnownProblem } from '../../advice/problem-facts.ts';
-import { coveredText } from '../../assessment/covered-text.ts';
-import { quorumOfMember } from '../../assessment/member-quorum.ts';
-import { riskText } from '../../assessment/writes-at-risk.ts';
+import { formatBytes, formatCounted } from '../../../base/text/units.ts';
+import { MAX_HINT_LENGTH } from '../../../formats/status/doctor-report.ts';
+import type { HostVitals } from '../../../formats/status/host-vitals.ts';
+import type { ProblemId, RepairStep } from '../../../formats/status/problem.ts';
+import type { KnownProblem } from '../../advice/problems/problem-facts.ts';
+import { quorumOfMember } from '../../assessment/members/member-quorum.ts';
+import { coveredText } from '../../assessment/protection/covered-text.ts';
+import { riskText } from '../../assessment/protection/writes-at-risk.ts';
 import { ok, skipped, type Check, type CheckId } from './check.ts';
 
 const CHECK_OF: Readonly<Record<ProblemId, CheckId>> = {

@@ -1,9 +1,9 @@
+import type { FoundEtcd } from '../../../host/discovery/member/find-etcd.ts';
 import {
   compareSettings,
   type ConfiguredEtcd,
   type RunningFacts,
-} from '../../../host/discovery/compare-settings.ts';
-import type { FoundEtcd } from '../../../host/discovery/find-etcd.ts';
+} from '../../../host/discovery/mismatches/compare-settings.ts';
 import { fail, ok, warn, type Check } from './check.ts';
 
 export const SETTINGS_HINT = 'Correct the section `etcd`. `lifeboat config init` shows the right values.';

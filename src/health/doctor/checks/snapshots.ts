@@ -1,14 +1,17 @@
-import { unusableSnapshotsText, type UnusableSnapshot } from '../../../backup/catalog/unusable-snapshots.ts';
 import {
   freshnessOf,
   FUTURE_DATES_HINT,
   futureDatesText,
   isInFuture,
   undatedKind,
-} from '../../../backup/catalog/dates.ts';
-import { canBeLatest } from '../../../backup/catalog/grade.ts';
-import { formatDuration } from '../../../base/units.ts';
-import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+} from '../../../backup/catalog/ranking/dates.ts';
+import {
+  unusableSnapshotsText,
+  type UnusableSnapshot,
+} from '../../../backup/catalog/storage/unusable-snapshots.ts';
+import { canBeLatest } from '../../../backup/catalog/verify/grade.ts';
+import { formatDuration } from '../../../base/text/units.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
 import { fail, ok, skipped, warn, worstOf, type Check } from './check.ts';
 
 /** Checks that snapshots are scheduled. */

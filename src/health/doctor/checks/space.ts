@@ -1,5 +1,5 @@
-import type { KeepPolicy } from '../../../backup/catalog/keep-rules.ts';
-import { formatBytes } from '../../../base/units.ts';
+import type { KeepPolicy } from '../../../backup/catalog/retention/keep-rules.ts';
+import { formatBytes } from '../../../base/text/units.ts';
 import { fail, ok, warn, type Check } from './check.ts';
 
 /** The free space on this host, and the size of its database. */

@@ -1,7 +1,7 @@
-import { LOST_DATA } from '../../../formats/supervisor-records.ts';
+import { LOST_DATA } from '../../../formats/host/supervisor-records.ts';
 import type { FileUser } from '../../../host/procfs/open-files.ts';
 import { UNKNOWN_OPERATION, type Fence } from '../../../host/supervisor/hold-file.ts';
-import { HINTS, STATUS_COMMAND } from '../../advice/commands.ts';
+import { HINTS, STATUS_COMMAND } from '../../advice/commands/commands.ts';
 import { fail, ok, warn, type Check } from './check.ts';
 
 /**

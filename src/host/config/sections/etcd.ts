@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { OWNER } from '../../../formats/restore-messages.ts';
+import { OWNER } from '../../../formats/recovery/messages.ts';
 import { absolutePath, etcdEndpoint, etcdUrl, listOrOne, seconds } from './fields.ts';
 
 const tls = z

@@ -1,7 +1,7 @@
+import { isIP } from 'node:net';
 import * as z from 'zod';
-import { hasControlCharacters } from '../../../base/control-characters.ts';
-import { withoutFinalSlashes } from '../../../base/final-slashes.ts';
-import { isPort, parseListenAddress, type ListenAddress } from './listen-address.ts';
+import { hasControlCharacters } from '../../../base/text/control-characters.ts';
+import { withoutFinalSlashes } from '../../../base/text/final-slashes.ts';
 
 // Field types that several sections share. The messages follow the key ("etcd.dataDir: must …") and
 // never contain the value, because it could be a secret.
@@ -129,4 +129,24 @@ function isPlain(text: string): boolean {
 
 function withoutTrailingSlash(path: string): string {
   return path.replace(/\/+/g, '/').replace(/(.)\/$/, '$1');
+}
+
+interface ListenAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Parses `127.0.0.1:7400` or `[::1]:7400`. Returns `undefined` for anything else. */
+export function parseListenAddress(text: string): ListenAddress | undefined {
+  const parts = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(text);
+  if (parts === null) return undefined;
+  const [, v6, v4] = parts;
+  const port = Number(parts[3]);
+  const host = v6 ?? v4 ?? '';
+  if (isIP(host) !== (v6 === undefined ? 4 : 6)) return undefined;
+  return isPort(port) ? { host, port } : undefined;
+}
+
+function isPort(port: number): boolean {
+  return port >= 1 && port <= 65_535;
 }

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { recipientProblem } from '../../../base/age-keys.ts';
-import { withoutFinalSlashes } from '../../../base/final-slashes.ts';
+import { recipientProblem } from '../../../base/encodings/age-keys.ts';
+import { withoutFinalSlashes } from '../../../base/text/final-slashes.ts';
 import { absolutePath, HOST, url } from './fields.ts';
 import { keepPolicy } from './keep-policy.ts';
 

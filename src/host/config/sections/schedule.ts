@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { parseCron } from '../../../base/cron-expression.ts';
+import { parseCron } from '../../../base/time/cron-expression.ts';
 
 const cron = z.string().superRefine((expression, context) => {
   const times = parseCron(expression);

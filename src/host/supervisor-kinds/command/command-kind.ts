@@ -1,6 +1,6 @@
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
-import { shellCommand } from '../../../base/shell-word.ts';
+import { shellCommand } from '../../../base/text/shell-word.ts';
 import { commonOptions } from '../common-options.ts';
 import { describeLeftoverPermit } from '../leftover-permit.ts';
 import type { HostSections, SectionOf, SupervisorKind } from '../supervisor-kind.ts';

@@ -1,6 +1,11 @@
 import { join } from 'node:path';
-import { AgentError, asAgentError } from '../../../base/agent-error.ts';
-import { lastLines, runCheckedCommand, runCommand, type CommandOptions } from '../../../base/run-command.ts';
+import { AgentError, asAgentError } from '../../../base/errors/agent-error.ts';
+import {
+  lastLines,
+  runCheckedCommand,
+  runCommand,
+  type CommandOptions,
+} from '../../../base/processes/run-command.ts';
 import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
 import { waitUntilUnused } from '../../supervisor/directory-use.ts';
 import { HoldFile } from '../../supervisor/hold-file.ts';

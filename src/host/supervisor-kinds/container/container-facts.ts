@@ -1,12 +1,12 @@
 import { availableParallelism } from 'node:os';
 import { join, relative, resolve } from 'node:path';
-import { isLoopback } from '../../../base/loopback.ts';
-import { CONTAINER_HOST } from '../../../etcd/client/endpoint.ts';
-import type { ContainerFacts } from '../../../formats/container-inspect.ts';
-import { variablesIn } from '../../discovery/etcd-processes.ts';
-import type { ToHost } from '../../discovery/launch-on-host.ts';
-import type { EtcdLaunch } from '../../discovery/launch.ts';
-import { unwrapLaunch } from '../../discovery/unwrap-launch.ts';
+import { isLoopback } from '../../../base/text/loopback.ts';
+import { CONTAINER_HOST } from '../../../etcd/client/connection/endpoint.ts';
+import type { ContainerFacts } from '../../../formats/host/container-inspect.ts';
+import { variablesIn } from '../../discovery/launch/etcd-processes.ts';
+import type { ToHost } from '../../discovery/launch/launch-on-host.ts';
+import type { EtcdLaunch } from '../../discovery/launch/launch.ts';
+import { unwrapLaunch } from '../../discovery/launch/unwrap-launch.ts';
 import { mountAbove } from '../../procfs/mount-table.ts';
 
 /** Returns the first process of the container, if it has one. */

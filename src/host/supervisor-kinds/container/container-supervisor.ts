@@ -1,9 +1,9 @@
-import { AgentError, messageOf } from '../../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { directoriesOf, memberDirOf } from '../../../etcd/data-directory/paths.ts';
-import type { ContainerFacts } from '../../../formats/container-inspect.ts';
-import { LOST_DATA } from '../../../formats/supervisor-records.ts';
-import type { ContainerSettings } from '../../config/config-schema.ts';
+import type { ContainerFacts } from '../../../formats/host/container-inspect.ts';
+import { LOST_DATA } from '../../../formats/host/supervisor-records.ts';
+import type { ContainerSettings } from '../../config/sections/config-schema.ts';
 import { processesUsing, requireVisibleProcesses, type FileUser } from '../../procfs/open-files.ts';
 import { identifyProcess, isAlive } from '../../procfs/process-identity.ts';
 import { requireNoWriters, waitUntilUnused } from '../../supervisor/directory-use.ts';

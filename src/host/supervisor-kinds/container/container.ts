@@ -1,9 +1,9 @@
 import { request, type IncomingMessage } from 'node:http';
 import { buffer, json, text } from 'node:stream/consumers';
-import { AgentError, messageOf } from '../../../base/agent-error.ts';
-import { orTimeout } from '../../../base/time-limit.ts';
-import { containerFacts, type ContainerFacts } from '../../../formats/container-inspect.ts';
-import type { ContainerSettings } from '../../config/config-schema.ts';
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
+import { orTimeout } from '../../../base/time/time-limit.ts';
+import { containerFacts, type ContainerFacts } from '../../../formats/host/container-inspect.ts';
+import type { ContainerSettings } from '../../config/sections/config-schema.ts';
 import { identifyProcess, isAlive, type ProcessIdentity } from '../../procfs/process-identity.ts';
 import { addressOfContainer, pidOfContainer } from './container-facts.ts';
 

@@ -1,9 +1,9 @@
 import { basename } from 'node:path';
 import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
-import type { ContainerFacts } from '../../../formats/container-inspect.ts';
-import { configFileOf } from '../../discovery/launch.ts';
-import { settingsOnHost } from '../../discovery/pod-etcd.ts';
-import { withConfiguredPaths } from '../../discovery/same-paths.ts';
+import type { ContainerFacts } from '../../../formats/host/container-inspect.ts';
+import { configFileOf } from '../../discovery/launch/launch.ts';
+import { withConfiguredPaths } from '../../discovery/mismatches/same-paths.ts';
+import { settingsOnHost } from '../../discovery/pods/pod-etcd.ts';
 import { isBelowAny, realPathOf } from '../../procfs/files-below.ts';
 import type { CommonSupervisorOptions } from '../../supervisor/supervisor.ts';
 import { launchInside, toHostOf, volumesOf } from './container-facts.ts';

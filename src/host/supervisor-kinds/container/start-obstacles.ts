@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
-import { shellCommand } from '../../../base/shell-word.ts';
-import type { ContainerFacts } from '../../../formats/container-inspect.ts';
-import { listPrograms, readEtcdProcess, type EtcdProcess } from '../../discovery/etcd-processes.ts';
-import { showUnit } from '../../discovery/show-unit.ts';
+import { shellCommand } from '../../../base/text/shell-word.ts';
+import type { ContainerFacts } from '../../../formats/host/container-inspect.ts';
+import { listPrograms, readEtcdProcess, type EtcdProcess } from '../../discovery/launch/etcd-processes.ts';
+import { showUnit } from '../../discovery/systemd/show-unit.ts';
 import { toHostOf } from './container-facts.ts';
 import type { Container } from './container.ts';
 

@@ -1,7 +1,7 @@
 import { readlink, stat } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../../base/files/input-file.ts';
-import type { ContainerFacts } from '../../../formats/container-inspect.ts';
+import type { ContainerFacts } from '../../../formats/host/container-inspect.ts';
 import { commandLineOf } from '../../procfs/open-files.ts';
 import { parentOf } from '../../procfs/process-identity.ts';
 import { launchInside, pidOfContainer } from './container-facts.ts';

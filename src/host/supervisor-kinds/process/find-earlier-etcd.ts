@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { commandLineOf, describeUsers, processesUsing, type FileUser } from '../../procfs/open-files.ts';
 import { identifyProcess, isAlive, sessionOf } from '../../procfs/process-identity.ts';
 import type { RecordedProcess } from './process-record.ts';

@@ -1,9 +1,12 @@
-import { shellWord } from '../../../base/shell-word.ts';
-import { settingsOf } from '../../discovery/etcd-settings.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import { splitEnv } from '../../config/of-etcd/etcd-command.ts';
+import { parseEtcdConfigFile } from '../../config/of-etcd/etcd-config-file.ts';
+import { settingsOf } from '../../discovery/launch/etcd-settings.ts';
+import type { EtcdLaunch } from '../../discovery/launch/launch.ts';
+import { readConfigFile } from '../../discovery/launch/read-config-file.ts';
 import { commonOptions } from '../common-options.ts';
 import { requireFlagsReachEtcd } from '../require-flags-reach-etcd.ts';
 import type { HostSections, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
-import { launchOfCommand } from './launch-of-command.ts';
 import type { ProcessOptions } from './process-supervisor.ts';
 
 /** The agent runs etcd as a process. */
@@ -66,4 +69,16 @@ function optionsOf(section: SectionOf<'process'>, host: HostSections): ProcessOp
     },
     onAgentStop,
   };
+}
+
+/**
+ * Reads how `supervisor.command` starts etcd, with the configuration file of etcd.
+ *
+ * @throws {AgentError} `FILE_UNREADABLE` for the configuration file.
+ */
+export async function launchOfCommand(command: readonly string[], stateDir: string): Promise<EtcdLaunch> {
+  const { variables, words } = splitEnv(command);
+  const launch = { argv: words, environment: Object.fromEntries(variables), workingDirectory: stateDir };
+  const file = await readConfigFile(launch, parseEtcdConfigFile);
+  return file === undefined ? launch : { ...launch, configFile: file.content };
 }

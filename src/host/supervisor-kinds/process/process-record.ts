@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { readTextIfPresent, removeDurably, writeTextDurably } from '../../../base/files/durable-file.ts';
 import { readStateFile } from '../../../base/files/state-file.ts';
-import { processRecord } from '../../../formats/supervisor-records.ts';
+import { processRecord } from '../../../formats/host/supervisor-records.ts';
 import type { ProcessIdentity } from '../../procfs/process-identity.ts';
 
 /** An etcd that an agent started. */

@@ -1,6 +1,6 @@
-import { AgentError, asAgentError, ignoreFullDisk, messageOf } from '../../../base/agent-error.ts';
-import { backoffMs } from '../../../base/backoff.ts';
-import { spawnDetached } from '../../../base/spawn-detached.ts';
+import { AgentError, asAgentError, ignoreFullDisk, messageOf } from '../../../base/errors/agent-error.ts';
+import { spawnDetached } from '../../../base/processes/spawn-detached.ts';
+import { backoffMs } from '../../../base/time/backoff.ts';
 import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
 import { isAlive, startTimeOf } from '../../procfs/process-identity.ts';
 import {

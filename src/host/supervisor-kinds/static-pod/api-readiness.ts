@@ -1,5 +1,5 @@
-import type { PodContainer } from '../../discovery/pod-manifest.ts';
-import { readStaticPod } from '../../discovery/static-pods.ts';
+import type { PodContainer } from '../../discovery/pods/pod-manifest.ts';
+import { readStaticPod } from '../../discovery/pods/static-pods.ts';
 import { errorLines } from '../../supervisor/error-lines.ts';
 import { apiServerOf, askApiServer, endpointUrlsOf, readyUrlsOf } from './api-server.ts';
 import type { Kubelet } from './kubelet.ts';

@@ -2,13 +2,13 @@ import { readFile } from 'node:fs/promises';
 import type { RequestOptions } from 'node:https';
 import { isIPv6 } from 'node:net';
 import { basename, join } from 'node:path';
-import { messageOf } from '../../../base/agent-error.ts';
+import { messageOf } from '../../../base/errors/agent-error.ts';
 import { ifPresent } from '../../../base/files/if-present.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../../base/files/input-file.ts';
-import { withoutFinalSlashes } from '../../../base/final-slashes.ts';
-import { serverOfKubeconfig } from '../../config/kubeconfig.ts';
-import { readLongFlags } from '../../discovery/launch.ts';
-import { hostPathOf, type PodContainer, type PodManifest } from '../../discovery/pod-manifest.ts';
+import { withoutFinalSlashes } from '../../../base/text/final-slashes.ts';
+import { serverOfKubeconfig } from '../../config/of-etcd/kubeconfig.ts';
+import { readLongFlags } from '../../discovery/launch/launch.ts';
+import { hostPathOf, type PodContainer, type PodManifest } from '../../discovery/pods/pod-manifest.ts';
 import { lookAtUrl, type HttpAnswer } from './http-look.ts';
 
 const PROGRAM = 'kube-apiserver';

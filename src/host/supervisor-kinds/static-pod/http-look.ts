@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { get as getPlain, type IncomingMessage } from 'node:http';
 import { get as getWithTls, type RequestOptions } from 'node:https';
-import { orTimeout } from '../../../base/time-limit.ts';
+import { orTimeout } from '../../../base/time/time-limit.ts';
 
 const TIMEOUT_MS = 5000;
 const MAX_BODY_CHARS = 16_384;

@@ -1,10 +1,10 @@
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AgentError, messageOf } from '../../../base/agent-error.ts';
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
 import { namesIn, pathExists } from '../../../base/files/directories.ts';
 import { ifPresent } from '../../../base/files/if-present.ts';
-import { runCheckedCommand } from '../../../base/run-command.ts';
-import { shellWord } from '../../../base/shell-word.ts';
+import { runCheckedCommand } from '../../../base/processes/run-command.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
 import { lookAtUrl } from './http-look.ts';
 import { isLogDirectoryOf, isStaticUid, uidOfLogDirectory, type PodName } from './pod-names.ts';
 

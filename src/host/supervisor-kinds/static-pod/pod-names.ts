@@ -1,6 +1,6 @@
 import { basename, dirname, extname } from 'node:path';
-import { etcdContainerOf, type PodContainer, type PodManifest } from '../../discovery/pod-manifest.ts';
-import { listStaticPods } from '../../discovery/static-pods.ts';
+import { etcdContainerOf, type PodContainer, type PodManifest } from '../../discovery/pods/pod-manifest.ts';
+import { listStaticPods } from '../../discovery/pods/static-pods.ts';
 
 /** What the kubelet's directories show of a static pod. */
 export interface PodName {

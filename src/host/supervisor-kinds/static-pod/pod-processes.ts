@@ -1,5 +1,5 @@
 import { readFileSync, readlinkSync } from 'node:fs';
-import { systemCodeOf } from '../../../base/agent-error.ts';
+import { systemCodeOf } from '../../../base/errors/agent-error.ts';
 import { commandLineOf } from '../../procfs/open-files.ts';
 import { identifyProcess, processIds, type ProcessIdentity } from '../../procfs/process-identity.ts';
 import { containerIn } from './pod-names.ts';

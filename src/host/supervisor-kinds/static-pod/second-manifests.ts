@@ -1,9 +1,9 @@
 import { dirname } from 'node:path';
-import { AgentError } from '../../../base/agent-error.ts';
-import { shellWord } from '../../../base/shell-word.ts';
-import { readFlags } from '../../discovery/launch.ts';
-import { etcdContainerOf, hostPathOf } from '../../discovery/pod-manifest.ts';
-import { listStaticPods, type StaticPod } from '../../discovery/static-pods.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import { readFlags } from '../../discovery/launch/launch.ts';
+import { etcdContainerOf, hostPathOf } from '../../discovery/pods/pod-manifest.ts';
+import { listStaticPods, type StaticPod } from '../../discovery/pods/static-pods.ts';
 
 /**
  * Returns the files from which the kubelet would start one of the supervised pods again: those with the

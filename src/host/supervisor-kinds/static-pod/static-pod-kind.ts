@@ -1,20 +1,34 @@
-import { realpathSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { AgentError, messageOf } from '../../../base/agent-error.ts';
+import { realpathSync } from 'node:fs';
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
-import { shellWord } from '../../../base/shell-word.ts';
-import type { NextStart } from '../../discovery/check-next-start.ts';
-import { keepEtcdctl, keepEtcdProgram, type ProgramOfPod } from '../../discovery/kept-program.ts';
-import { etcdOfManifest, withProgram, type PodEtcd } from '../../discovery/pod-etcd.ts';
-import { findBootCommand } from '../../discovery/start-at-boot.ts';
-import { parkedPathOf } from '../../supervisor/parked-manifest.ts';
+import { whileLocked } from '../../../base/files/directory-lock.ts';
+import { repeat } from '../../../base/tasks/repeat.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import { walDirOf } from '../../../etcd/data-directory/paths.ts';
+import { hasLog } from '../../../etcd/wal/records/wal-entries.ts';
+import type { NextStart } from '../../discovery/mismatches/check-next-start.ts';
+import { withConfiguredPaths } from '../../discovery/mismatches/same-paths.ts';
+import { keepEtcdctl, keepEtcdProgram, type ProgramOfPod } from '../../discovery/pods/kept-program.ts';
+import { etcdOfManifest, withProgram, type PodEtcd } from '../../discovery/pods/pod-etcd.ts';
+import { readStaticPod } from '../../discovery/pods/static-pods.ts';
+import { findBootCommand } from '../../discovery/systemd/start-at-boot.ts';
+import { HoldFile } from '../../supervisor/hold-file.ts';
+import { ManifestFile, parkedPathOf } from '../../supervisor/parked-manifest.ts';
+import type { SupervisorContext } from '../../supervisor/supervisor.ts';
 import { commonOptions } from '../common-options.ts';
-import type { HostSections, LaunchForJoin, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
-import { kubeletStarts } from './kubelet-starts.ts';
+import type {
+  HostSections,
+  KubeletStarts,
+  LaunchForJoin,
+  SectionOf,
+  SupervisorKind,
+} from '../supervisor-kind.ts';
 import { Kubelet } from './kubelet.ts';
 import { nameOfPod } from './pod-names.ts';
 import { processesOfPods } from './pod-processes.ts';
-import { watchImage } from './watch-image.ts';
+import { SupervisedPod } from './supervised-pod.ts';
 
 interface PodHost extends HostSections {
   readonly kubelet: Kubelet;
@@ -136,4 +150,60 @@ function unknownUnlessAborted(signal: AbortSignal): () => undefined {
     signal.throwIfAborted();
     return undefined;
   };
+}
+
+const LOOK_MS = 60_000;
+
+/**
+ * Calls `keepProgram` now and after each change of the image, until `signal` aborts: the copy of etcd must
+ * exist before etcd fails. Repeats a call that failed. Never rejects.
+ */
+async function watchImage(
+  manifest: string,
+  keepProgram: (etcd: PodEtcd) => Promise<unknown>,
+  { clock, log }: SupervisorContext,
+  signal: AbortSignal,
+): Promise<void> {
+  let keptImage: string | undefined;
+  const step = async (): Promise<void> => {
+    const etcd = await etcdOfManifest(manifest);
+    if (etcd.staticPod.image !== keptImage) await keepProgram(etcd);
+    keptImage = etcd.staticPod.image;
+  };
+  await repeat({ what: 'keep a copy of etcd and etcdctl', everyMs: LOOK_MS, step }, { clock, log }, signal)
+    .ended;
+}
+
+function kubeletStarts(section: SectionOf<'static-pod'>, host: HostSections): KubeletStarts {
+  const { manifest, controlPlane, kubeletUnit: unit } = section;
+  return {
+    unit,
+    // A file that cannot be read exists.
+    hasManifest: () =>
+      readStaticPod(manifest).then(
+        (pod) => pod !== undefined,
+        () => true,
+      ),
+    isDown: async (signal) => (await new Kubelet(section).findProblem(signal)) !== undefined,
+    usesOtherData: () => usesOtherData(manifest, host).catch(() => false),
+    fenceBeforeStart: async (fence, context) => {
+      const etcd = new SupervisedPod({ manifest, graceMs: 0 }, new Kubelet(section), context);
+      const holdFile = new HoldFile(commonOptions(host).holdFile);
+      // The agent can have the lock while it restarts the kubelet. It has parked the manifest then.
+      if (!(await etcd.file.isInPlace())) return await etcd.file.isMoved();
+      // An etcd whose files were removed can still serve the last copy of the data.
+      if ((await etcd.processes()).length > 0) return false;
+      await mkdir(dirname(holdFile.path), { recursive: true, mode: 0o700 });
+      await whileLocked(dirname(holdFile.path), async () => {
+        if ((await holdFile.owner()) === undefined) await holdFile.fence(fence);
+        for (const path of [...controlPlane, manifest]) await new ManifestFile(path, context.log).block();
+      });
+      return true;
+    },
+  };
+}
+
+async function usesOtherData(manifest: string, { etcd }: HostSections): Promise<boolean> {
+  const { dataDir, walDir } = await withConfiguredPaths(etcd, (await etcdOfManifest(manifest)).settings);
+  return dataDir !== undefined && dataDir !== etcd.dataDir && (await hasLog(walDirOf({ dataDir, walDir })));
 }

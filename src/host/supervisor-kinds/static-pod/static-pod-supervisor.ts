@@ -1,11 +1,21 @@
+import { chown, lstat, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { AgentError, messageOf } from '../../../base/agent-error.ts';
-import { whileLocked } from '../../../base/directory-lock.ts';
-import { OneAtATime } from '../../../base/one-at-a-time.ts';
-import { directoriesOf, memberDirOf, walDirOf } from '../../../etcd/data-directory/paths.ts';
-import { hasLog } from '../../../etcd/wal/wal-entries.ts';
-import { LOST_DATA } from '../../../formats/supervisor-records.ts';
-import { etcdOfManifest } from '../../discovery/pod-etcd.ts';
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
+import { whileLocked } from '../../../base/files/directory-lock.ts';
+import { ifPresent } from '../../../base/files/if-present.ts';
+import { OneAtATime } from '../../../base/tasks/one-at-a-time.ts';
+import { adoptTree } from '../../../etcd/data-directory/ownership.ts';
+import {
+  directoriesOf,
+  memberDirOf,
+  walDirOf,
+  type DataDirectories,
+} from '../../../etcd/data-directory/paths.ts';
+import { hasLog } from '../../../etcd/wal/records/wal-entries.ts';
+import { LOST_DATA } from '../../../formats/host/supervisor-records.ts';
+import { etcdOfManifest } from '../../discovery/pods/pod-etcd.ts';
+import { etcdContainerOf } from '../../discovery/pods/pod-manifest.ts';
+import { readStaticPod } from '../../discovery/pods/static-pods.ts';
 import { describeUsers, processesUsing, requireVisibleProcesses } from '../../procfs/open-files.ts';
 import { requireNoWriters, waitUntilUnused } from '../../supervisor/directory-use.ts';
 import { HoldFile, type Fence } from '../../supervisor/hold-file.ts';
@@ -20,7 +30,6 @@ import {
   type SupervisorContext,
 } from '../../supervisor/supervisor.ts';
 import { findDeadEndpoint, findNotReady } from './api-readiness.ts';
-import { giveDataToPod } from './data-owner.ts';
 import { Kubelet, type KubeletOptions } from './kubelet.ts';
 import { logsOfPod } from './pod-log.ts';
 import { stateOfPod } from './pod-state.ts';
@@ -319,4 +328,19 @@ class StaticPodSupervisor extends SupervisorWithHold implements Supervisor {
     });
     return await look();
   }
+}
+
+/**
+ * Gives the data to the user of etcd's pod, if that is not root. The agent joins a cluster as root,
+ * and the kubelet makes a missing directory as root. etcd must be stopped.
+ */
+export async function giveDataToPod(options: DataDirectories & { readonly manifest: string }): Promise<void> {
+  const pod = await readStaticPod(options.manifest);
+  const user = pod && etcdContainerOf(pod)?.user;
+  if (user === undefined) return;
+  await ifPresent(chown(options.dataDir, user.uid, user.gid));
+  // That user can replace `member` with a link, but not the configured directories.
+  const wal = options.walDir === undefined ? [] : [await realpath(options.walDir)];
+  for (const path of [memberDirOf(options.dataDir), ...wal])
+    if ((await ifPresent(lstat(path)))?.isDirectory() === true) await adoptTree(path, user, 0o700);
 }

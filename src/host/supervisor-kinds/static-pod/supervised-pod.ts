@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { AgentError, messageOf } from '../../../base/agent-error.ts';
-import { withClusterState, withStartAnnotation } from '../../config/pod-manifest-edit.ts';
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
+import { withClusterState, withStartAnnotation } from '../../config/of-etcd/pod-manifest-edit.ts';
 import { sendSignal } from '../../procfs/process-identity.ts';
 import { ManifestFile } from '../../supervisor/parked-manifest.ts';
 import type { SupervisorContext } from '../../supervisor/supervisor.ts';

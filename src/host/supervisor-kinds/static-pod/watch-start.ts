@@ -1,6 +1,6 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import type { Clock } from '../../../base/clock.ts';
-import { formatDuration } from '../../../base/units.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { formatDuration } from '../../../base/text/units.ts';
+import type { Clock } from '../../../base/time/clock.ts';
 import type { Kubelet } from './kubelet.ts';
 import { lastLinesOf, logsOfPod, type RunLog } from './pod-log.ts';
 import { isRuntimeHelper } from './pod-processes.ts';

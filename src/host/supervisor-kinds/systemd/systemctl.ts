@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { asAgentError, AgentError } from '../../../base/agent-error.ts';
+import { asAgentError, AgentError } from '../../../base/errors/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
-import { runCheckedCommand, runCommand } from '../../../base/run-command.ts';
+import { runCheckedCommand, runCommand } from '../../../base/processes/run-command.ts';
 import {
   askHelper,
   helperSocketOf,

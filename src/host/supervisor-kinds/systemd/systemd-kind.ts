@@ -1,20 +1,27 @@
-import { dirname } from 'node:path';
-import { AgentError } from '../../../base/agent-error.ts';
-import { shellWord } from '../../../base/shell-word.ts';
-import { parseEtcdConfigFile } from '../../config/etcd-config-file.ts';
+import { access, constants } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
+import { runCommand } from '../../../base/processes/run-command.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import { parseEtcdConfigFile } from '../../config/of-etcd/etcd-config-file.ts';
+import { pathOf } from '../../discovery/launch/etcd-settings.ts';
+import type { EtcdLaunch } from '../../discovery/launch/launch.ts';
 import {
   findEtcd,
   nextEtcdOfUnit,
   unwrappedLaunchOf,
   type DiscoveryOptions,
-} from '../../discovery/find-etcd.ts';
-import { showUnit } from '../../discovery/show-unit.ts';
-import { findBootCommand } from '../../discovery/start-at-boot.ts';
+  type FoundEtcd,
+} from '../../discovery/member/find-etcd.ts';
+import { isFullyKnown } from '../../discovery/mismatches/next-settings.ts';
+import { readScript } from '../../discovery/programs/passes-arguments.ts';
+import { showUnit } from '../../discovery/systemd/show-unit.ts';
+import { findBootCommand } from '../../discovery/systemd/start-at-boot.ts';
 import { realPathOf } from '../../procfs/files-below.ts';
 import { commonOptions } from '../common-options.ts';
 import { describeLeftoverPermit } from '../leftover-permit.ts';
-import type { HostSections, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
-import { launchOfUnit } from './launch-of-unit.ts';
+import { requireFlagsReachEtcd } from '../require-flags-reach-etcd.ts';
+import type { HostSections, LaunchForJoin, SectionOf, SupervisorKind } from '../supervisor-kind.ts';
 
 /** systemd runs etcd as a unit. */
 export function systemdKind(section: SectionOf<'systemd'>, host: HostSections): SupervisorKind {
@@ -92,4 +99,84 @@ async function userOfUnit(unit: string, signal: AbortSignal): Promise<string> {
       `systemd reports the load state ${loadState || 'unknown'} for ${unit}`,
     );
   return user === '' ? 'root' : user;
+}
+
+const TIMEOUT_MS = 20_000;
+const FILE_FLAGS = ['cert-file', 'key-file', 'trusted-ca-file'].flatMap((flag) => [flag, `peer-${flag}`]);
+/** etcd refuses a flag together with its variable, and ignores all flags beside a configuration file. */
+const OVERRIDES_FLAGS =
+  /ETCD_(?:INITIAL_CLUSTER|DISCOVERY|CONFIG_FILE)|-config-file|-env-file|(?:^|[;&])\s*(?:\.|source) /m;
+
+/**
+ * Reads how the agent can start the etcd of a unit once by itself. Reads the unit and never the running process,
+ * because etcd is stopped at that start.
+ *
+ * @throws {AgentError} `JOIN_UNSUPPORTED` with what to change; as `nextEtcdOfUnit`.
+ */
+export async function launchOfUnit(unit: string, options: DiscoveryOptions): Promise<LaunchForJoin> {
+  const etcd = await nextEtcdOfUnit(unit, options);
+  const { launch } = etcd;
+  const inUnit = `Let ExecStart= of ${unit} name etcd itself, and put the settings into EnvironmentFile=`;
+  if (launch.argv.length === 0) refuse(`systemd shows no command for ${unit}. ${inUnit}`);
+  if (launch.notUnderstood !== undefined)
+    refuse(`the agent cannot tell what ${launch.notUnderstood} does in the command of ${unit}. ${inUnit}`);
+  if (!isFullyKnown(launch))
+    refuse(
+      `the agent cannot read the settings of ${unit}: ${etcd.unknown.join('; ')}. Let etcd's user read this file`,
+    );
+  await requireFlagsReachEtcd(launch, inUnit);
+  const problem = await findWrapperProblem(launch);
+  if (problem !== undefined) refuse(`${problem}. ${inUnit}`);
+  await requireFiles(etcd);
+  return { launch, asUser: await findUserSwitch(etcd, options.signal) };
+}
+
+async function findWrapperProblem({
+  argv: [program = '', first = '-'],
+}: EtcdLaunch): Promise<string | undefined> {
+  const script = await readScript(program);
+  if (script === undefined)
+    return basename(program).startsWith('etcd') ? undefined : `${program} is not etcd`;
+  if (!first.startsWith('-')) return `${program} needs the argument ${first}, which is no flag of etcd`;
+  if (!OVERRIDES_FLAGS.test(script.replaceAll(/^\s*#.*$/gm, ''))) return undefined;
+  return `${program} can give etcd settings that conflict with those of the first start of a new member`;
+}
+
+/** etcd then has the groups and the file system of the agent, not those of its own unit. */
+async function requireFiles({ launch }: FoundEtcd): Promise<void> {
+  const files = FILE_FLAGS.flatMap((flag) => pathOf(launch, flag) ?? []);
+  for (const path of files) {
+    try {
+      await access(path, constants.R_OK);
+    } catch (error) {
+      refuse(
+        `the agent starts a new member once by itself, and cannot use ${path}: ${messageOf(error)}. Let etcd's user read this file, outside of /home, /root and /tmp`,
+      );
+    }
+  }
+}
+
+/** Returns the command prefix that switches to the user of etcd. Empty unless only the agent runs as root. */
+async function findUserSwitch({ owner, configFile }: FoundEtcd, signal: AbortSignal): Promise<string[]> {
+  const [user = 'root', group = user] = (owner ?? 'root').split(':');
+  if (process.getuid?.() !== 0 || user === 'root') return [];
+  if (configFile !== undefined) {
+    refuse(
+      `this agent runs as root, and etcd runs as ${user} with ${configFile}: etcd could not read a changed copy of this file. Remove User=root from the unit of the agent, and run \`systemctl daemon-reload\` and \`lifeboat init\``,
+    );
+  }
+  const args = ['--reuid', user, '--regid', group, '--init-groups', '--'];
+  const { exitStatus, stderr } = await runCommand('setpriv', [...args, 'true'], {
+    signal,
+    timeoutMs: TIMEOUT_MS,
+  });
+  if (exitStatus !== 0)
+    refuse(
+      `this agent runs as root, and cannot start etcd as ${user}: ${stderr.trim()}. Run \`lifeboat init\``,
+    );
+  return ['setpriv', ...args];
+}
+
+function refuse(message: string): never {
+  throw new AgentError('JOIN_UNSUPPORTED', message);
 }

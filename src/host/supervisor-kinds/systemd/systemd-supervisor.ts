@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
 import { requireVisibleProcesses } from '../../procfs/open-files.ts';
 import { waitUntilUnused } from '../../supervisor/directory-use.ts';

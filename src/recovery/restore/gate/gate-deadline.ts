@@ -1,5 +1,5 @@
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { GateFacts } from '../../../formats/restore-messages.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { GateFacts } from '../../../formats/recovery/messages.ts';
 
 /** The hosts' responses. `undefined` for an unreachable host. */
 type Responses = readonly (GateFacts | undefined)[];

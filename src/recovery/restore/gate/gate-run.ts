@@ -1,10 +1,10 @@
-import type { Clock } from '../../../base/clock.ts';
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { Epoch } from '../../../formats/restore-journal.ts';
-import type { GateFacts, GateRequest } from '../../../formats/restore-messages.ts';
-import type { OperationDecision } from '../../../formats/restore-plan.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { Epoch } from '../../../formats/recovery/journal.ts';
+import type { GateFacts, GateRequest } from '../../../formats/recovery/messages.ts';
+import type { OperationDecision } from '../../../formats/recovery/plan.ts';
 import type { CallAgent } from '../../../mesh/call-agent.ts';
-import { expectedRevision, memberHosts } from '../expected-cluster.ts';
+import { expectedRevision, memberHosts } from '../operation/expected-cluster.ts';
 import { GateDeadline } from './gate-deadline.ts';
 import { evaluateGate, type GateVerdict, evaluateWrites } from './gate-verdict.ts';
 

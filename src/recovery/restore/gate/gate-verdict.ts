@@ -1,9 +1,14 @@
 import { majorityOf } from '../../../base/majority.ts';
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { GateFacts } from '../../../formats/restore-messages.ts';
-import type { OperationDecision } from '../../../formats/restore-plan.ts';
-import { expectedRevision, firstRevision, expectedPeerUrls, memberHosts } from '../expected-cluster.ts';
-import { expectedIdentity } from './expected-identity.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { GateFacts } from '../../../formats/recovery/messages.ts';
+import type { OperationDecision } from '../../../formats/recovery/plan.ts';
+import {
+  expectedRevision,
+  firstRevision,
+  expectedPeerUrls,
+  memberHosts,
+} from '../operation/expected-cluster.ts';
+import { expectedIdentity } from '../operation/expected-identity.ts';
 
 /** The result of one evaluation of the acceptance gate. */
 export type GateVerdict =

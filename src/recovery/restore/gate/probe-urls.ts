@@ -1,12 +1,12 @@
 import { addAbortListener } from 'node:events';
 import { connect } from 'node:net';
-import { AgentError } from '../../../base/agent-error.ts';
-import { systemClock } from '../../../base/clock.ts';
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import type { OperationPlan } from '../../../formats/restore-plan.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { OperationPlan } from '../../../formats/recovery/plan.ts';
 import { FACTS_TIMEOUT_MS, probeFrom } from '../../../health/survey/collect-facts.ts';
 import type { CallAgent } from '../../../mesh/call-agent.ts';
-import { memberHosts } from '../expected-cluster.ts';
+import { memberHosts } from '../operation/expected-cluster.ts';
 
 const PROBE_TIMEOUT_MS = 1500;
 /** The kubelet gives a pod 30 s to stop. */

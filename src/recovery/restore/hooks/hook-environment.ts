@@ -1,8 +1,8 @@
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { HookName, OperationEnd, ParticipantPhase } from '../../../formats/restore-journal.ts';
-import type { OperationDecision, OperationPlan, PlanHost } from '../../../formats/restore-plan.ts';
-import { expectedRevision } from '../expected-cluster.ts';
-import { expectedIdentity } from '../gate/expected-identity.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { HookName, OperationEnd, ParticipantPhase } from '../../../formats/recovery/journal.ts';
+import type { OperationDecision, OperationPlan, PlanHost } from '../../../formats/recovery/plan.ts';
+import { expectedRevision } from '../operation/expected-cluster.ts';
+import { expectedIdentity } from '../operation/expected-identity.ts';
 
 interface HookCall {
   readonly hook: HookName;

@@ -1,12 +1,12 @@
-import type { Failure } from '../../../formats/identifiers.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
 import type {
   HookName,
   JournalEntry,
   OperationEnd,
   ParticipantPhase,
-} from '../../../formats/restore-journal.ts';
-import { isClosed, isEnding } from '../phases.ts';
-import { STEP } from '../step-names.ts';
+} from '../../../formats/recovery/journal.ts';
+import { isClosed, isEnding } from '../operation/phases.ts';
+import { STEP } from '../operation/step-names.ts';
 
 /** The state of one hook, as recorded in the journal. */
 export interface HookRecord {

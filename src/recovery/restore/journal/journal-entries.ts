@@ -1,5 +1,5 @@
-import type { Epoch, JournalEntry, ParticipantPhase } from '../../../formats/restore-journal.ts';
-import type { OperationPlan } from '../../../formats/restore-plan.ts';
+import type { Epoch, JournalEntry, ParticipantPhase } from '../../../formats/recovery/journal.ts';
+import type { OperationPlan } from '../../../formats/recovery/plan.ts';
 import type { CoordinatorEffect } from '../protocol/coordinator-state.ts';
 import type { ParticipantEffect } from '../protocol/participant.ts';
 

@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
-import { AgentError } from '../../../base/agent-error.ts';
+import { parseStoredJson } from '../../../base/encodings/stored-json.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { formatTooNew } from '../../../base/files/state-file.ts';
-import { parseStoredJson } from '../../../base/stored-json.ts';
-import { journalLine, type JournalEntry } from '../../../formats/restore-journal.ts';
+import { journalLine, type JournalEntry } from '../../../formats/recovery/journal.ts';
 
 /** Fills the unused part of the file. A line never starts with this byte. */
 export const EMPTY = 0x00;

@@ -1,12 +1,12 @@
 import { mkdir, open, rm, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
-import { AgentError, messageOf } from '../../../base/agent-error.ts';
-import { atPath } from '../../../base/file-system-error.ts';
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
+import { atPath } from '../../../base/errors/file-system-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { freePartialOf, renameDurably, syncDirectory } from '../../../base/files/durable-file.ts';
-import { OneAtATime } from '../../../base/one-at-a-time.ts';
-import type { JournalEntry } from '../../../formats/restore-journal.ts';
+import { OneAtATime } from '../../../base/tasks/one-at-a-time.ts';
+import type { JournalEntry } from '../../../formats/recovery/journal.ts';
 import { EMPTY, lineOf, parseLines } from './journal-lines.ts';
 
 /**

@@ -1,8 +1,8 @@
-import type { Clock } from '../../../base/clock.ts';
-import type { PassPoint } from '../../../base/crash-point.ts';
-import { OneAtATime } from '../../../base/one-at-a-time.ts';
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { HookName, JournalEntry, ParticipantPhase } from '../../../formats/restore-journal.ts';
+import type { PassPoint } from '../../../base/tasks/crash-point.ts';
+import { OneAtATime } from '../../../base/tasks/one-at-a-time.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { HookName, JournalEntry, ParticipantPhase } from '../../../formats/recovery/journal.ts';
 import { dueHooks, foldHooks, type HookRecord } from '../hooks/hook-record.ts';
 import { nameOfLine } from './journal-entries.ts';
 import type { Journal } from './journal.ts';

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import { AgentError } from '../../../base/agent-error.ts';
-import type { ReleaseRecord } from '../../../formats/host-release.ts';
-import { commandTexts } from '../../../formats/next-command.ts';
-import type { OperationView } from '../../../formats/operation-view.ts';
-import type { KnownOutcome } from '../../../formats/restore-messages.ts';
-import { commandsAfterRelease } from '../../../health/advice/commands-after-restore.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import type { ReleaseRecord } from '../../../formats/recovery/host-release.ts';
+import type { KnownOutcome } from '../../../formats/recovery/messages.ts';
+import type { OperationView } from '../../../formats/recovery/operation-view.ts';
+import { commandTexts } from '../../../formats/status/next-command.ts';
+import { commandsAfterRelease } from '../../../health/advice/commands/commands-after-restore.ts';
 
 /**
  * An operation from which the operator released this host. The host takes no part in it any more,

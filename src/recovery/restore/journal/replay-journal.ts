@@ -1,5 +1,5 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import type { Failure } from '../../../formats/identifiers.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
 import type {
   BallotDecision,
   BallotSlot,
@@ -9,16 +9,16 @@ import type {
   ParticipantPhase,
   TakeoverOrder,
   Vote,
-} from '../../../formats/restore-journal.ts';
-import type { ApiServerRecord } from '../../../formats/restore-messages.ts';
-import type { OperationPlan } from '../../../formats/restore-plan.ts';
-import { foldApiServer } from '../api-server-record.ts';
-import { compareEpochs } from '../epochs.ts';
+} from '../../../formats/recovery/journal.ts';
+import type { ApiServerRecord } from '../../../formats/recovery/messages.ts';
+import type { OperationPlan } from '../../../formats/recovery/plan.ts';
 import { foldHooks, type HookRecord } from '../hooks/hook-record.ts';
-import { isWorking, isEnding } from '../phases.ts';
+import { foldApiServer } from '../operation/api-server-record.ts';
+import { compareEpochs } from '../operation/epochs.ts';
+import { isWorking, isEnding } from '../operation/phases.ts';
+import { beginsDowntime, stepKey, type StepKey } from '../operation/step-names.ts';
 import { openCoordinator, openTakeover, type CoordinatorState } from '../protocol/coordinator-state.ts';
 import type { ParticipantState } from '../protocol/participant.ts';
-import { beginsDowntime, stepKey, type StepKey } from '../step-names.ts';
 
 /** The state of an operation, rebuilt from its journal. */
 export interface FoldedJournal {

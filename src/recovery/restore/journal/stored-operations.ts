@@ -1,13 +1,13 @@
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AgentError, asAgentError } from '../../../base/agent-error.ts';
+import { AgentError, asAgentError } from '../../../base/errors/agent-error.ts';
 import { removeDurably, writeTextDurably } from '../../../base/files/durable-file.ts';
 import { ifPresent } from '../../../base/files/if-present.ts';
 import { keepIfUnusable, readStateFile } from '../../../base/files/state-file.ts';
-import { releaseRecord, type ReleaseRecord } from '../../../formats/host-release.ts';
-import { operationId } from '../../../formats/identifiers.ts';
-import type { JournalEntry } from '../../../formats/restore-journal.ts';
-import { isClosed } from '../phases.ts';
+import { operationId } from '../../../formats/fields/identifiers.ts';
+import { releaseRecord, type ReleaseRecord } from '../../../formats/recovery/host-release.ts';
+import type { JournalEntry } from '../../../formats/recovery/journal.ts';
+import { isClosed } from '../operation/phases.ts';
 import { parseOpening } from './journal-lines.ts';
 import { Journal } from './journal.ts';
 import { ReleasedOperation } from './released-operation.ts';

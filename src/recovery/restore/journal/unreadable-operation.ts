@@ -1,9 +1,9 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import { commandTexts } from '../../../formats/next-command.ts';
-import type { OperationView } from '../../../formats/operation-view.ts';
-import type { JournalEntry } from '../../../formats/restore-journal.ts';
-import type { OperationPlan } from '../../../formats/restore-plan.ts';
-import { releaseCommand } from '../../../health/advice/commands-after-restore.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import type { JournalEntry } from '../../../formats/recovery/journal.ts';
+import type { OperationView } from '../../../formats/recovery/operation-view.ts';
+import type { OperationPlan } from '../../../formats/recovery/plan.ts';
+import { commandTexts } from '../../../formats/status/next-command.ts';
+import { releaseCommand } from '../../../health/advice/commands/commands-after-restore.ts';
 import { sourceOf } from '../report/operation-source.ts';
 
 type Opening = Pick<Extract<JournalEntry, { type: 'opened' }>, 'at' | 'plan'>;

@@ -1,8 +1,8 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import { shellWord } from '../../../base/shell-word.ts';
-import type { SetAsideFacts } from '../../../formats/host-facts.ts';
-import type { PlanDecision, UndoDecision } from '../../../formats/restore-plan.ts';
-import { PLAN_COMMAND } from '../../../health/advice/commands.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import type { SetAsideFacts } from '../../../formats/recovery/host-facts.ts';
+import type { PlanDecision, UndoDecision } from '../../../formats/recovery/plan.ts';
+import { PLAN_COMMAND } from '../../../health/advice/commands/commands.ts';
 import { mostAdvanced } from './hosts.ts';
 
 type Alarms = PlanDecision['alarms'];

@@ -1,27 +1,27 @@
-import { namedCorruptText, onlyDisputed } from '../../../backup/catalog/find-latest.ts';
-import { compareGrade, isVerified } from '../../../backup/catalog/grade.ts';
-import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking.ts';
-import { AgentError } from '../../../base/agent-error.ts';
-import { awaitsDecision, findEnd, historyIdOf } from '../../../formats/history.ts';
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import { doubtFromDispute } from '../../../formats/member-dispute.ts';
-import { commandText } from '../../../formats/next-command.ts';
-import { isPointSnapshot } from '../../../formats/point-snapshot.ts';
-import type { RestorePlan } from '../../../formats/restore-plan.ts';
-import { contradictionOf, disputeOf } from '../../../formats/snapshot-dispute.ts';
-import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
-import { endedText, fromEndedText } from '../../../health/advice/history-problems.ts';
+import { namedCorruptText, onlyDisputed } from '../../../backup/catalog/ranking/find-latest.ts';
+import { rankCandidates, type Lineage } from '../../../backup/catalog/ranking/ranking.ts';
+import { compareGrade, isVerified } from '../../../backup/catalog/verify/grade.ts';
+import { snapshotRelation, type SnapshotPosition } from '../../../backup/histories/ancestry.ts';
+import { chooseHistory } from '../../../backup/histories/choose-history.ts';
+import { mapHistories } from '../../../backup/histories/map-histories.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { awaitsDecision, findEnd, historyIdOf } from '../../../formats/cluster/history.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { RestorePlan } from '../../../formats/recovery/plan.ts';
+import { doubtFromDispute } from '../../../formats/snapshot/member-dispute.ts';
+import { isPointSnapshot } from '../../../formats/snapshot/point-snapshot.ts';
+import { contradictionOf, disputeOf } from '../../../formats/snapshot/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
+import { commandText } from '../../../formats/status/next-command.ts';
+import { endedText, fromEndedText } from '../../../health/advice/problems/history-problems.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
 import {
   endedHistoriesOf,
   recordsOfHosts,
   type Assessed,
-} from '../../../health/assessment/displaced-histories.ts';
-import { isNamedCorrupt } from '../../../health/assessment/member-logs.ts';
-import { snapshotRelation, type SnapshotPosition } from '../../../backup/histories/ancestry.ts';
-import { chooseHistory } from '../../../backup/histories/choose-history.ts';
-import { mapHistories } from '../../../backup/histories/map-histories.ts';
-import { planCommandFor } from '../plan-command.ts';
+} from '../../../health/assessment/members/displaced-histories.ts';
+import { isNamedCorrupt } from '../../../health/assessment/members/member-logs.ts';
+import { planCommandFor } from './plan-command.ts';
 import type { PlanInput } from './plan-request.ts';
 
 /** A snapshot and the agents that hold it. */

@@ -1,12 +1,12 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import { isErrorCode } from '../../../base/error-codes.ts';
-import { formatBytes } from '../../../base/units.ts';
-import { WAL_BYTES } from '../../../etcd/wal/segments.ts';
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { PlanTestRestore } from '../../../formats/restore-plan.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { isErrorCode } from '../../../base/errors/error-codes.ts';
+import { formatBytes } from '../../../base/text/units.ts';
+import { WAL_BYTES } from '../../../etcd/wal/records/segments.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { PlanTestRestore } from '../../../formats/recovery/plan.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
-import { hasNothing, type Answer } from '../../../health/assessment/evidence.ts';
+import { hasNothing, type Answer } from '../../../health/assessment/members/evidence.ts';
 import type { Candidate } from './choose-snapshot.ts';
 import type { PlanCircumstances, PlanInput } from './plan-request.ts';
 

@@ -1,7 +1,7 @@
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { majorityOf } from '../../../base/majority.ts';
-import type { HostFacts, SetAsideFacts } from '../../../formats/host-facts.ts';
-import type { UndoHost, PlanHost } from '../../../formats/restore-plan.ts';
+import type { HostFacts, SetAsideFacts } from '../../../formats/recovery/host-facts.ts';
+import type { UndoHost, PlanHost } from '../../../formats/recovery/plan.ts';
 
 type SetAsideData = NonNullable<SetAsideFacts['data']>;
 

@@ -1,6 +1,6 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import { formatCount } from '../../../base/units.ts';
-import type { OperationDecision, PlanDecision } from '../../../formats/restore-plan.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { formatCount } from '../../../base/text/units.ts';
+import type { OperationDecision, PlanDecision } from '../../../formats/recovery/plan.ts';
 import type { NextStarts } from './next-starts.ts';
 import { highestRevision, type SeenRevisions } from './revisions.ts';
 

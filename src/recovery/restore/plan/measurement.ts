@@ -1,21 +1,22 @@
 import { majorityOf } from '../../../base/majority.ts';
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import type { PlanDecision, PlanMeasurement } from '../../../formats/restore-plan.ts';
-import { LOSS_OF_OTHER_FILE } from '../../../formats/sent-file.ts';
-import { addAgentsText, membersWithoutAgent } from '../../../health/advice/missing-agents.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { PlanDecision, PlanMeasurement } from '../../../formats/recovery/plan.ts';
+import { disputeOfMember, disputeOfSnapshot, lastEntryIn } from '../../../formats/snapshot/member-dispute.ts';
+import { LOSS_OF_OTHER_FILE } from '../../../formats/snapshot/sent-file.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
+import { commandText } from '../../../formats/status/next-command.ts';
+import { addAgentsText, membersWithoutAgent } from '../../../health/advice/actions/missing-agents.ts';
+import { memberOptions, planWith } from '../../../health/advice/commands/commands.ts';
 import { lossOf, type ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
-import { runsLearner } from '../../../health/assessment/evidence.ts';
-import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
-import { measuredLoss } from '../../../health/assessment/measured-loss.ts';
-import { homeOf } from '../../../health/assessment/member-homes.ts';
-import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
-import { versionWarnings } from '../plan-versions.ts';
+import { lostAuthWarning } from '../../../health/assessment/loss/loss-text.ts';
+import { measuredLoss } from '../../../health/assessment/loss/measured-loss.ts';
+import { runsLearner } from '../../../health/assessment/members/evidence.ts';
+import { homeOf } from '../../../health/assessment/members/member-homes.ts';
+import { urlsOfOtherMembers } from '../../../health/assessment/members/other-members.ts';
 import { rejectedSnapshotWarnings, snapshotsProblems, type Candidate } from './choose-snapshot.ts';
-import { disputedMemberWarnings } from './disputed-members.ts';
 import type { HostNeed } from './guards.ts';
-import { importedFileWarnings, isOfOtherMembers } from './imported-file.ts';
-import { loneClaimWarnings } from './lone-claim.ts';
 import type { PlanCircumstances } from './plan-request.ts';
+import { versionWarnings } from './plan-versions.ts';
 import { revisionWarnings } from './revisions.ts';
 import { testRestoreWarnings } from './test-restore.ts';
 
@@ -177,4 +178,89 @@ function learnersAmong(facts: readonly HostFacts[]): string[] {
   const members = facts.flatMap((host) => host.etcd?.members ?? host.knownMembers);
   const homes = members.filter(({ isLearner }) => isLearner === true).map((member) => homeOf(member, facts));
   return facts.filter((host) => runsLearner(host) || homes.includes(host)).map(({ agent }) => agent);
+}
+
+/** Says what it costs that a restore leaves out the data of a disputed member. */
+function disputedMemberWarnings(
+  facts: readonly HostFacts[],
+  chosen: SnapshotManifest,
+  { without, discardCurrent }: Pick<PlanDecision, 'without' | 'discardCurrent'>,
+): string[] {
+  // The snapshot then has its own warning.
+  if (disputeOfSnapshot(facts, chosen) !== undefined) return [];
+  const options = { '--without': without.map(({ agent }) => agent), '--discard-current': discardCurrent };
+  return facts.flatMap(({ agent, data }) => {
+    const dispute = data && disputeOfMember(facts, data);
+    if (data === undefined || dispute === undefined) return [];
+    const index = chosen.clusterId === data.clusterId ? lastEntryIn(chosen) : undefined;
+    const cost =
+      index !== undefined && index >= data.lastIndex
+        ? 'That costs no write: the snapshot has all entries of its log'
+        : `That costs the writes that only it has: its log ends at entry ${data.lastIndex}${index === undefined ? '' : `, and the snapshot at ${index}`}`;
+    const command = commandText(planWith({ ...options, ...memberOptions(agent, 'disputed data') }));
+    return [
+      `The restore does not use the database of ${agent}, which is disputed: ${dispute.found}. ${cost}. To restore that database anyway, run \`${command}\``,
+    ];
+  });
+}
+
+type Members = Pick<HostFacts, 'memberId' | 'etcd' | 'data' | 'knownMembers' | 'peerMembers' | 'generations'>;
+
+/**
+ * Whether an imported file lists only members that this cluster and its ancestors never had. A shared
+ * member proves nothing: etcd derives its ID from the token and the URLs, which another cluster can repeat.
+ */
+function isOfOtherMembers({ imported }: SnapshotManifest, facts: readonly Members[]): boolean {
+  const known = knownMemberIds(facts);
+  const listed = imported?.members ?? [];
+  return known.size > 0 && listed.length > 0 && !listed.some(({ id }) => known.has(id));
+}
+
+function knownMemberIds(facts: readonly Members[]): Set<string> {
+  const ids = facts.flatMap(({ memberId, etcd, data, knownMembers, peerMembers = [], generations }) => [
+    memberId,
+    ...peerMembers.map((peer) => peer.memberId),
+    ...[...(etcd?.members ?? []), ...(data?.members ?? []), ...knownMembers].map(({ id }) => id),
+    ...generations.flatMap(({ members = [], supersededMemberIds = [] }) => [
+      ...members.map(({ id }) => id),
+      ...supersededMemberIds,
+    ]),
+  ]);
+  return new Set(ids.filter((id) => id !== undefined));
+}
+
+function importedFileWarnings(manifest: SnapshotManifest, facts: readonly Members[]): string[] {
+  const { members = [], logWarning } = manifest.imported ?? {};
+  const listed = members.map(({ id, name }) => `${name} (${id})`.trim()).join(', ');
+  const foreign = `The file can be from another cluster: none of its members was in this cluster or in one that it replaced. It lists ${listed.slice(0, 4096)}.`;
+  return [
+    ...(isOfOtherMembers(manifest, facts) ? [foreign] : []),
+    ...(logWarning === undefined ? [] : [logWarning]),
+  ];
+}
+
+/**
+ * Warns of a snapshot that is ahead of all members by the word of one host. The highest revision
+ * wins, so a false claim can make it `latest`. A copy on a peer only repeats that claim.
+ */
+export function loneClaimWarnings(
+  facts: readonly Pick<HostFacts, 'agent' | 'etcd' | 'data' | 'snapshots'>[],
+  { id, revision, agent: takenBy }: SnapshotManifest,
+): string[] {
+  const highest = Math.max(
+    ...facts.map(({ etcd, data }) =>
+      Math.max(etcd?.revision ?? 0, data?.revisionAtMost ?? data?.revision ?? 0),
+    ),
+  );
+  // Empty members give nothing to compare with.
+  if (facts.length < 2 || highest <= 1 || revision <= highest) return [];
+  const [voucher = takenBy, second] = facts
+    .filter(({ agent, snapshots }) =>
+      snapshots.some((own) => own.agent === agent && own.revision >= revision),
+    )
+    .map(({ agent }) => agent);
+  if (second !== undefined) return [];
+  return [
+    `Only ${voucher} vouches for snapshot ${id}. It has revision ${revision}, and no member has more than ${highest}. That is right if the members with the newest data are lost. If you do not trust ${voucher}, name another one with --snapshot.`,
+  ];
 }

@@ -1,8 +1,8 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import { formatBytes } from '../../../base/units.ts';
-import type { NextStartFacts } from '../../../formats/restore-messages.ts';
-import type { OperationDecision, PlanDecision } from '../../../formats/restore-plan.ts';
-import { memberHosts } from '../expected-cluster.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { formatBytes } from '../../../base/text/units.ts';
+import type { NextStartFacts } from '../../../formats/recovery/messages.ts';
+import type { OperationDecision, PlanDecision } from '../../../formats/recovery/plan.ts';
+import { memberHosts } from '../operation/expected-cluster.ts';
 
 /** By agent. `undefined` for an agent of an older release, which cannot tell. */
 export type NextStarts = ReadonlyMap<string, NextStartFacts | undefined>;

@@ -1,7 +1,7 @@
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import type { PlanRequest } from '../../../formats/plan-request.ts';
-import type { WantedPoint } from '../../../formats/point.ts';
-import type { SilentHost } from '../../../health/assessment/evidence.ts';
+import type { WantedPoint } from '../../../formats/log/point.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { PlanRequest } from '../../../formats/recovery/plan-request.ts';
+import type { SilentHost } from '../../../health/assessment/members/evidence.ts';
 
 /**
  * What the operator asked for, after a file or a member's database has become a snapshot of some

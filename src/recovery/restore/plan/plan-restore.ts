@@ -1,12 +1,11 @@
-import { undatedKind } from '../../../backup/catalog/dates.ts';
-import { canonicalSha256 } from '../../../formats/canonical-json.ts';
-import { originOf } from '../../../formats/history.ts';
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import type { PlanDecision, PlanTestRestore, RestorePlan } from '../../../formats/restore-plan.ts';
-import type { SnapshotManifest } from '../../../formats/snapshot-manifest.ts';
+import { undatedKind } from '../../../backup/catalog/ranking/dates.ts';
+import { originOf } from '../../../formats/cluster/history.ts';
+import { canonicalSha256 } from '../../../formats/fields/canonical-json.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { PlanDecision, PlanTestRestore, RestorePlan } from '../../../formats/recovery/plan.ts';
+import type { SnapshotManifest } from '../../../formats/snapshot/snapshot-manifest.ts';
 import { assessCluster, type ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
-import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
-import { refuseNewerSnapshot, refuseUntestedEtcd, versionOfSnapshot } from '../plan-versions.ts';
+import { urlsOfOtherMembers } from '../../../health/assessment/members/other-members.ts';
 import { corruptionWarnings, decideAlarms } from './alarms.ts';
 import {
   chooseSnapshot,
@@ -26,6 +25,7 @@ import {
 import { planHost } from './hosts.ts';
 import { measure } from './measurement.ts';
 import type { PlanCircumstances, PlanInput } from './plan-request.ts';
+import { refuseNewerSnapshot, refuseUntestedEtcd, versionOfSnapshot } from './plan-versions.ts';
 import { decideRevisions } from './revisions.ts';
 import { decideTestRestore } from './test-restore.ts';
 

@@ -1,16 +1,16 @@
-import { AgentError } from '../../../base/agent-error.ts';
-import { canonicalSha256 } from '../../../formats/canonical-json.ts';
-import type { HostFacts, SetAsideFacts } from '../../../formats/host-facts.ts';
-import type { UndoDecision, UndoHost, UndoPlan } from '../../../formats/restore-plan.ts';
-import { undoCommand } from '../../../health/advice/commands.ts';
-import { urlsOfOtherMembers } from '../../../health/assessment/other-members.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
+import { canonicalSha256 } from '../../../formats/fields/canonical-json.ts';
+import type { HostFacts, SetAsideFacts } from '../../../formats/recovery/host-facts.ts';
+import type { UndoDecision, UndoHost, UndoPlan } from '../../../formats/recovery/plan.ts';
+import { undoCommand } from '../../../health/advice/commands/commands.ts';
+import { urlsOfOtherMembers } from '../../../health/assessment/members/other-members.ts';
 import { generationsOf } from '../../../health/history/merge-generations.ts';
 import { successorOf } from '../../../health/history/successors.ts';
-import { refuseNewerSnapshot } from '../plan-versions.ts';
 import { participantsOf, refuseBlockedHosts } from './guards.ts';
 import { mostAdvanced, toleranceOf, undoHost } from './hosts.ts';
 import type { PlanCircumstances } from './plan-request.ts';
 import { assessSeen, supersededBy } from './plan-restore.ts';
+import { refuseNewerSnapshot } from './plan-versions.ts';
 import { measureUndo } from './undo-measurement.ts';
 
 export interface UndoInput {

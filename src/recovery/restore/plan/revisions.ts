@@ -1,10 +1,10 @@
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { majorityOf } from '../../../base/majority.ts';
-import { formatCount } from '../../../base/units.ts';
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import type { PlanDecision, PlanRevisions } from '../../../formats/restore-plan.ts';
-import { REVISION_STEP } from '../../../formats/revision-step.ts';
-import { firstRevisionOf } from '../../../health/assessment/loss-of-undo.ts';
+import { formatCount } from '../../../base/text/units.ts';
+import { REVISION_STEP } from '../../../formats/cluster/revision-step.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { PlanDecision, PlanRevisions } from '../../../formats/recovery/plan.ts';
+import { firstRevisionOf } from '../../../health/assessment/loss/loss-of-undo.ts';
 import type { PlanInput } from './plan-request.ts';
 
 /** The facts of a host that this decision needs. */

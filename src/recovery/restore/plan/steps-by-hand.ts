@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import { shellCommand, shellWord } from '../../../base/shell-word.ts';
+import { shellCommand, shellWord } from '../../../base/text/shell-word.ts';
 import { memberDirOf } from '../../../etcd/data-directory/paths.ts';
-import type { NextStartFacts } from '../../../formats/restore-messages.ts';
-import type { PlanDecision, PlanHost, PlanMeasurement, StepByHand } from '../../../formats/restore-plan.ts';
-import { isAtLeast, parseRelease } from '../../../host/discovery/etcd-release.ts';
+import type { NextStartFacts } from '../../../formats/recovery/messages.ts';
+import type { PlanDecision, PlanHost, PlanMeasurement, StepByHand } from '../../../formats/recovery/plan.ts';
+import { isAtLeast, parseRelease } from '../../../host/discovery/programs/etcd-release.ts';
 
 type Starts = ReadonlyMap<string, NextStartFacts | undefined>;
 

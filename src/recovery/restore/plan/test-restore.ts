@@ -1,11 +1,11 @@
-import { formatBytes } from '../../../base/units.ts';
-import { WAL_BYTES } from '../../../etcd/wal/segments.ts';
-import { hasPassedGate } from '../../../formats/gate-rehearsal.ts';
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import type { PlanDecision, PlanTestRestore } from '../../../formats/restore-plan.ts';
-import { runsUntestedEtcd } from '../plan-versions.ts';
+import { formatBytes } from '../../../base/text/units.ts';
+import { WAL_BYTES } from '../../../etcd/wal/records/segments.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { PlanDecision, PlanTestRestore } from '../../../formats/recovery/plan.ts';
+import { hasPassedGate } from '../../../formats/snapshot/gate-rehearsal.ts';
 import type { Candidate } from './choose-snapshot.ts';
 import type { PlanInput } from './plan-request.ts';
+import { runsUntestedEtcd } from './plan-versions.ts';
 
 /** The facts of a host that this decision needs. */
 type Seen = Pick<HostFacts, 'agent' | 'etcdPath' | 'etcdVersion' | 'found' | 'snapshotFreeBytes'>;

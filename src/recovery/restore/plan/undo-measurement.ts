@@ -1,12 +1,12 @@
-import { formatCount } from '../../../base/units.ts';
-import type { AuthState } from '../../../formats/auth-state.ts';
-import type { HostFacts } from '../../../formats/host-facts.ts';
-import type { PlanMeasurement, UndoDecision } from '../../../formats/restore-plan.ts';
-import { REJOIN_COMMAND } from '../../../health/advice/commands.ts';
+import { formatCount } from '../../../base/text/units.ts';
+import type { AuthState } from '../../../formats/cluster/auth-state.ts';
+import type { HostFacts } from '../../../formats/recovery/host-facts.ts';
+import type { PlanMeasurement, UndoDecision } from '../../../formats/recovery/plan.ts';
+import { REJOIN_COMMAND } from '../../../health/advice/commands/commands.ts';
 import type { ClusterAssessment } from '../../../health/assessment/assess-cluster.ts';
-import { firstRevisionOf, lossOfUndo } from '../../../health/assessment/loss-of-undo.ts';
-import { lostAuthWarning } from '../../../health/assessment/loss-text.ts';
-import { findUndoneAuth } from '../../../health/assessment/lost-auth.ts';
+import { firstRevisionOf, lossOfUndo } from '../../../health/assessment/loss/loss-of-undo.ts';
+import { lostAuthWarning } from '../../../health/assessment/loss/loss-text.ts';
+import { findUndoneAuth } from '../../../health/assessment/loss/lost-auth.ts';
 import { newestMember, ofHost, quorumText, revisionOf } from './measurement.ts';
 
 interface Measuring {

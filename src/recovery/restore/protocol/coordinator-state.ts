@@ -1,4 +1,4 @@
-import type { Failure } from '../../../formats/identifiers.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
 import type {
   BallotDecision,
   BallotSlot,
@@ -6,12 +6,12 @@ import type {
   OperationPhase,
   ParticipantPhase,
   TakeoverOrder,
-} from '../../../formats/restore-journal.ts';
-import type { Goal, OperatorRequest, ParticipantReport } from '../../../formats/restore-messages.ts';
-import type { PlanHost, UndoDecision, UndoHost } from '../../../formats/restore-plan.ts';
-import { compareEpochs } from '../epochs.ts';
-import { isServing, quorumOf } from '../expected-cluster.ts';
-import { isEnded } from '../phases.ts';
+} from '../../../formats/recovery/journal.ts';
+import type { Goal, OperatorRequest, ParticipantReport } from '../../../formats/recovery/messages.ts';
+import type { PlanHost, UndoDecision, UndoHost } from '../../../formats/recovery/plan.ts';
+import { compareEpochs } from '../operation/epochs.ts';
+import { isServing, quorumOf } from '../operation/expected-cluster.ts';
+import { isEnded } from '../operation/phases.ts';
 
 /** Points at which the coordinator checks the guards again. */
 export type GuardStage = 'before-stop' | 'before-decision';

@@ -1,5 +1,5 @@
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { BallotDecision, BallotSlot, OperationPhase } from '../../../formats/restore-journal.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { BallotDecision, BallotSlot, OperationPhase } from '../../../formats/recovery/journal.ts';
 import type { CoordinatorEffect, CoordinatorTransition, CoordinatorState } from './coordinator-state.ts';
 
 // Building blocks of the coordinator's transitions: the new state and its journal records.

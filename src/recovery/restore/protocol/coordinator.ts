@@ -1,20 +1,26 @@
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { ParticipantPhase } from '../../../formats/restore-journal.ts';
-import type { ParticipantReport } from '../../../formats/restore-messages.ts';
-import { compareEpochs } from '../epochs.ts';
+import { majorityOf } from '../../../base/majority.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { BallotDecision, BallotSlot, ParticipantPhase } from '../../../formats/recovery/journal.ts';
+import type { ParticipantReport } from '../../../formats/recovery/messages.ts';
+import { compareEpochs } from '../operation/epochs.ts';
 import {
   all,
   expectedHosts,
   hasRetired,
   type CoordinatorEffect,
   type CoordinatorEvent,
-  type CoordinatorTransition,
   type CoordinatorState,
+  type CoordinatorTransition,
 } from './coordinator-state.ts';
-import { enter, withAgentName, propose, unchanged, stuckFailure } from './coordinator-transitions.ts';
-import { countVotes } from './count-votes.ts';
+import {
+  enter,
+  PHASE_OF,
+  propose,
+  stuckFailure,
+  unchanged,
+  withAgentName,
+} from './coordinator-transitions.ts';
 import { canAbort, refusalOf } from './operator-requests.ts';
-import { continueWithout } from './released-hosts.ts';
 import { adopt, hasPromises } from './takeover.ts';
 
 /**
@@ -276,4 +282,78 @@ function hasReached(state: CoordinatorState, phase: ParticipantPhase, atMs: numb
     const since = state.silentSinceMs[agent];
     return since !== undefined && atMs !== undefined && atMs - since >= state.graceMs;
   });
+}
+
+/**
+ * Handles a host that its operator released from the operation. Before a decision, the operation
+ * aborts like after a refusal. After it, the coordinator does not wait for the host, provided that
+ * enough hosts remain. Otherwise the operator of the coordinator must choose.
+ */
+function continueWithout(
+  state: CoordinatorState,
+  { agent, failure }: { readonly agent: string; readonly failure: Failure },
+): CoordinatorTransition {
+  const { ballot, without, refused, released } = state;
+  if (without.includes(agent)) return unchanged(state);
+  const known: CoordinatorState = {
+    ...state,
+    refused: { ...refused, [agent]: failure },
+    released: released.includes(agent) ? released : [...released, agent],
+  };
+  if (ballot === undefined || !isEnough(state, agent)) return unchanged(known);
+  // The gate may still wait for this host, so it must run again.
+  const isGateRunning = state.phase === 'verifying' && ballot.slot === 'commit';
+  return enter({ ...known, without: [...without, agent] }, isGateRunning ? 'committing' : state.phase);
+}
+
+function isEnough({ ballot, hosts, serving, quorum, without }: CoordinatorState, agent: string): boolean {
+  const isLeft = (name: string): boolean => name !== agent && !without.includes(name);
+  const goesBack = ballot?.decision === 'abort' || ballot?.decision === 'rollback';
+  return goesBack ? hosts.some(isLeft) : serving.filter(isLeft).length >= quorum;
+}
+
+/**
+ * Decides the ballot once a majority of the voters has synced its vote. A released host counts as a
+ * vote for every decision: it follows no other coordinator, so every later majority contains a host
+ * that did vote.
+ */
+function countVotes(state: CoordinatorState): CoordinatorTransition | undefined {
+  const { ballot, voters, released } = state;
+  if (ballot === undefined) return undefined;
+  const { slot, decision } = ballot;
+  const voted = voters.filter((agent) => hasVoted(state, agent, slot, decision));
+  const counted = voters.filter((agent) => voted.includes(agent) || released.includes(agent));
+  const isDecided = voted.length > 0 && counted.length >= majorityOf(voters.length);
+  if (!isDecided && !isKnown(state, slot, decision)) return undefined;
+  const decided = { ...state, ballot: { slot, decision, decided: true } };
+  const record = { type: 'record-decided', slot, decision } as const;
+  const forward = decision === 'commit' || decision === 'accepted';
+  const move = forward ? enter(decided, PHASE_OF[decision]) : unchanged(decided);
+  return { state: move.state, effects: [record, ...move.effects] };
+}
+
+/** Whether a host already acts on this decision. Such a host does not vote again. */
+function isKnown({ reports }: CoordinatorState, slot: BallotSlot, decision: BallotDecision): boolean {
+  return Object.values(reports).some((report) => report.decided[slot] === decision);
+}
+
+/**
+ * Counts only votes for this epoch. A host that refused from the start counts as a vote for abort:
+ * it has nothing to undo.
+ */
+function hasVoted(
+  state: CoordinatorState,
+  agent: string,
+  slot: BallotSlot,
+  decision: BallotDecision,
+): boolean {
+  const { reports, refused, epoch } = state;
+  const vote = reports[agent]?.votes[slot];
+  if (vote !== undefined) return vote.decision === decision && compareEpochs(vote.epoch, epoch) === 0;
+  return (
+    decision === 'abort' &&
+    epoch.counter === 1 &&
+    reports[agent] === undefined &&
+    refused[agent] !== undefined
+  );
 }

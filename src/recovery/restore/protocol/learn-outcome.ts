@@ -1,5 +1,5 @@
-import type { KnownOutcome } from '../../../formats/restore-messages.ts';
-import { isEnded } from '../phases.ts';
+import type { KnownOutcome } from '../../../formats/recovery/messages.ts';
+import { isEnded } from '../operation/phases.ts';
 
 /**
  * Chooses what a participant without a coordinator does next, from what all agents know. It can

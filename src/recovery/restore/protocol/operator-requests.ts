@@ -1,4 +1,4 @@
-import type { OperatorRequest } from '../../../formats/restore-messages.ts';
+import type { OperatorRequest } from '../../../formats/recovery/messages.ts';
 import type { CoordinatorState } from './coordinator-state.ts';
 
 /**

@@ -1,14 +1,14 @@
-import type { Failure } from '../../../formats/identifiers.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
 import type {
   BallotDecision,
   BallotSlot,
   Epoch,
   ParticipantPhase,
   Vote,
-} from '../../../formats/restore-journal.ts';
-import type { Goal } from '../../../formats/restore-messages.ts';
-import { compareEpochs } from '../epochs.ts';
-import { isUndecided, isWorking, isEnding, RESTS_AT, type WorkingPhase } from '../phases.ts';
+} from '../../../formats/recovery/journal.ts';
+import type { Goal } from '../../../formats/recovery/messages.ts';
+import { compareEpochs } from '../operation/epochs.ts';
+import { isUndecided, isWorking, isEnding, RESTS_AT, type WorkingPhase } from '../operation/phases.ts';
 
 /** The state of one host in an operation. After a restart, the journal restores it completely. */
 export interface ParticipantState {

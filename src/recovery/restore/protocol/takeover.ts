@@ -1,8 +1,8 @@
 import { majorityOf } from '../../../base/majority.ts';
-import type { Failure } from '../../../formats/identifiers.ts';
-import type { BallotDecision, BallotSlot, ParticipantPhase } from '../../../formats/restore-journal.ts';
-import type { ParticipantReport } from '../../../formats/restore-messages.ts';
-import { compareEpochs } from '../epochs.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { BallotDecision, BallotSlot, ParticipantPhase } from '../../../formats/recovery/journal.ts';
+import type { ParticipantReport } from '../../../formats/recovery/messages.ts';
+import { compareEpochs } from '../operation/epochs.ts';
 import {
   all,
   expectedHosts,

@@ -1,16 +1,16 @@
 import { majorityOf } from '../../../base/majority.ts';
-import type { NextCommand } from '../../../formats/next-command.ts';
-import type { OperationPhase, ParticipantPhase } from '../../../formats/restore-journal.ts';
-import { isUndo, type OperationPlan } from '../../../formats/restore-plan.ts';
+import type { OperationPhase, ParticipantPhase } from '../../../formats/recovery/journal.ts';
+import { isUndo, type OperationPlan } from '../../../formats/recovery/plan.ts';
+import type { NextCommand } from '../../../formats/status/next-command.ts';
 import {
   commandAfterFailure,
   commandsAfterFinish,
   releaseCommand,
-} from '../../../health/advice/commands-after-restore.ts';
+} from '../../../health/advice/commands/commands-after-restore.ts';
 import type { Successor } from '../../../health/history/successors.ts';
+import { STEP } from '../operation/step-names.ts';
 import { expectedHosts, follows, type CoordinatorState } from '../protocol/coordinator-state.ts';
 import { refusalOf } from '../protocol/operator-requests.ts';
-import { STEP } from '../step-names.ts';
 
 interface OperationStatus {
   readonly phase: OperationPhase;

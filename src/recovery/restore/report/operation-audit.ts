@@ -1,14 +1,14 @@
-import type { AuditEvent } from '../../../formats/audit-record.ts';
-import type { Failure } from '../../../formats/identifiers.ts';
+import type { Failure } from '../../../formats/fields/identifiers.ts';
+import type { AuditEvent } from '../../../formats/host/audit-record.ts';
 import type {
   Epoch,
   JournalEntry,
   OperationEnd,
   ParticipantPhase,
-} from '../../../formats/restore-journal.ts';
-import type { PlanDecision } from '../../../formats/restore-plan.ts';
+} from '../../../formats/recovery/journal.ts';
+import type { PlanDecision } from '../../../formats/recovery/plan.ts';
 import { endRecordedBy, failureIn, foldHooks, type HookRecord } from '../hooks/hook-record.ts';
-import { isEnded } from '../phases.ts';
+import { isEnded } from '../operation/phases.ts';
 
 /** An event with its time from the journal. */
 export interface DatedEvent {

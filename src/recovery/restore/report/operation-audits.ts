@@ -1,6 +1,6 @@
-import { parseAuditEvent } from '../../../formats/audit-record.ts';
-import type { JournalEntry } from '../../../formats/restore-journal.ts';
-import type { OperatorRequest } from '../../../formats/restore-messages.ts';
+import { parseAuditEvent } from '../../../formats/host/audit-record.ts';
+import type { JournalEntry } from '../../../formats/recovery/journal.ts';
+import type { OperatorRequest } from '../../../formats/recovery/messages.ts';
 import type { AuditLog } from '../../../host/audit/audit-log.ts';
 import { auditKeyOf, OperationAudit, type DatedEvent } from './operation-audit.ts';
 

@@ -1,5 +1,5 @@
-import type { OperationView } from '../../../formats/operation-view.ts';
-import type { OperationDecision } from '../../../formats/restore-plan.ts';
+import type { OperationView } from '../../../formats/recovery/operation-view.ts';
+import type { OperationDecision } from '../../../formats/recovery/plan.ts';
 
 /** Returns the snapshot that an operation restores, or the operation that it undoes. */
 export function sourceOf(decided: OperationDecision): Pick<OperationView, 'snapshot' | 'undoes'> {

@@ -1,6 +1,6 @@
-import { AgentError, asAgentError } from '../../../base/agent-error.ts';
+import { AgentError, asAgentError } from '../../../base/errors/agent-error.ts';
 import type { ControlPlane } from '../../../host/supervisor/supervisor.ts';
-import { STEP } from '../step-names.ts';
+import { STEP } from '../operation/step-names.ts';
 import type { HostContext } from './host-context.ts';
 import type { Step } from './step.ts';
 

@@ -1,20 +1,20 @@
-import type { Verifier } from '../../../backup/catalog/verifier.ts';
-import type { Clock } from '../../../base/clock.ts';
+import type { Verifier } from '../../../backup/catalog/verify/verifier.ts';
 import type { Log } from '../../../base/log/log.ts';
-import type { OnStepBytes } from '../../../base/repeatable-step.ts';
-import type { HookCommand } from '../../../base/run-hook.ts';
-import type { LoginSettings } from '../../../etcd/client/read-login.ts';
+import type { HookCommand } from '../../../base/processes/run-hook.ts';
+import type { OnStepBytes } from '../../../base/tasks/repeatable-step.ts';
+import type { Clock } from '../../../base/time/clock.ts';
+import type { LoginSettings } from '../../../etcd/client/connection/read-login.ts';
 import type { BuildMember } from '../../../etcd/data-directory/member-builder.ts';
-import type { HookName } from '../../../formats/restore-journal.ts';
+import type { HookName } from '../../../formats/recovery/journal.ts';
 import {
   isUndo,
   type PlanHost,
   type RestorePlan,
   type UndoHost,
   type UndoPlan,
-} from '../../../formats/restore-plan.ts';
+} from '../../../formats/recovery/plan.ts';
 import type { Supervisor } from '../../../host/supervisor/supervisor.ts';
-import type { HostLayout } from '../layout.ts';
+import type { HostLayout } from '../operation/layout.ts';
 
 /** The plan's snapshot on this host. */
 export interface SnapshotSource {

@@ -1,8 +1,8 @@
 import type { Stats } from 'node:fs';
 import { lchown, mkdir, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { findLoginProblem } from '../../../backup/catalog/find-login-problem.ts';
-import { AgentError, asAgentError } from '../../../base/agent-error.ts';
+import { findLoginProblem } from '../../../backup/catalog/verify/find-login-problem.ts';
+import { AgentError, asAgentError } from '../../../base/errors/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import {
   readTextIfPresent,
@@ -10,12 +10,12 @@ import {
   syncDirectory,
   writeTextDurably,
 } from '../../../base/files/durable-file.ts';
-import type { OnStepBytes } from '../../../base/repeatable-step.ts';
+import type { OnStepBytes } from '../../../base/tasks/repeatable-step.ts';
 import { adoptTree, parseOwner } from '../../../etcd/data-directory/ownership.ts';
 import { databaseIn, snapDirIn } from '../../../etcd/data-directory/paths.ts';
-import { expectedRevision } from '../expected-cluster.ts';
-import { newClusterOf } from '../gate/expected-identity.ts';
-import { openStaging, stagingRootsOf } from '../layout.ts';
+import { expectedRevision } from '../operation/expected-cluster.ts';
+import { newClusterOf } from '../operation/expected-identity.ts';
+import { openStaging, stagingRootsOf } from '../operation/layout.ts';
 import type { HostContext, RestoringHost } from './host-context.ts';
 import type { Step } from './step.ts';
 

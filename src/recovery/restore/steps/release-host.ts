@@ -1,4 +1,4 @@
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
 import { databaseIn } from '../../../etcd/data-directory/paths.ts';
 import type { HostContext } from './host-context.ts';

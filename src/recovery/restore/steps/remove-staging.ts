@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pathExists, removeIfEmpty } from '../../../base/files/directories.ts';
 import { syncDirectory } from '../../../base/files/durable-file.ts';
 import { closePrivateDirectory } from '../../../base/files/private-directory.ts';
-import { stagingRootsOf, type HostLayout } from '../layout.ts';
+import { stagingRootsOf, type HostLayout } from '../operation/layout.ts';
 import type { HostContext } from './host-context.ts';
 import type { Step } from './step.ts';
 

@@ -1,9 +1,9 @@
 import { rmdir } from 'node:fs/promises';
 import { moveEntries, pathExists } from '../../../base/files/directories.ts';
 import { renameDurably, syncDirectory, writeTextDurably } from '../../../base/files/durable-file.ts';
-import { isWalEntry } from '../../../etcd/wal/wal-entries.ts';
-import { actionOf } from '../expected-cluster.ts';
-import type { WalLayout } from '../layout.ts';
+import { isWalEntry } from '../../../etcd/wal/records/wal-entries.ts';
+import { actionOf } from '../operation/expected-cluster.ts';
+import type { WalLayout } from '../operation/layout.ts';
 import type { HostContext } from './host-context.ts';
 import { returnToFoundState } from './release-host.ts';
 import { removeStaging } from './remove-staging.ts';

@@ -1,5 +1,5 @@
-import type { AgentError } from '../../../base/agent-error.ts';
-import type { RepeatableStep } from '../../../base/repeatable-step.ts';
+import type { AgentError } from '../../../base/errors/agent-error.ts';
+import type { RepeatableStep } from '../../../base/tasks/repeatable-step.ts';
 
 /** One step of a restore phase on this host. */
 export interface Step extends RepeatableStep {

@@ -1,6 +1,6 @@
-import { actionOf, isServing } from '../expected-cluster.ts';
-import { openStaging, protectedLayout } from '../layout.ts';
-import type { WorkingPhase } from '../phases.ts';
+import { actionOf, isServing } from '../operation/expected-cluster.ts';
+import { openStaging, protectedLayout } from '../operation/layout.ts';
+import type { WorkingPhase } from '../operation/phases.ts';
 import { awaitApiServer } from './control-plane.ts';
 import { isUndoing, type HostContext } from './host-context.ts';
 import { verifySteps } from './prepare-undo.ts';

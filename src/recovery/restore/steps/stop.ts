@@ -1,12 +1,12 @@
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { pathExists } from '../../../base/files/directories.ts';
-import { runHook } from '../../../base/run-hook.ts';
+import { runHook } from '../../../base/processes/run-hook.ts';
 import { directoriesOf } from '../../../etcd/data-directory/paths.ts';
 import { describeUsers, processesUsing, type FileUser } from '../../../host/procfs/open-files.ts';
 import { hasProcess } from '../../../host/supervisor/supervisor.ts';
-import { isServing } from '../expected-cluster.ts';
 import { hookEnvironment } from '../hooks/hook-environment.ts';
-import { STEP } from '../step-names.ts';
+import { isServing } from '../operation/expected-cluster.ts';
+import { STEP } from '../operation/step-names.ts';
 import { awaitControlPlanes } from './control-plane.ts';
 import type { HostContext } from './host-context.ts';
 import type { Step } from './step.ts';

@@ -1,13 +1,13 @@
 import { dirname, join } from 'node:path';
-import { AgentError } from '../../../base/agent-error.ts';
+import { AgentError } from '../../../base/errors/agent-error.ts';
 import { moveEntries, pathExists } from '../../../base/files/directories.ts';
 import { renameDurably, syncDirectory, writeTextDurably } from '../../../base/files/durable-file.ts';
 import { databaseIn } from '../../../etcd/data-directory/paths.ts';
-import { isWalEntry } from '../../../etcd/wal/wal-entries.ts';
+import { isWalEntry } from '../../../etcd/wal/records/wal-entries.ts';
 import { hasProcess } from '../../../host/supervisor/supervisor.ts';
-import { actionOf } from '../expected-cluster.ts';
-import type { WalLayout } from '../layout.ts';
-import { STEP } from '../step-names.ts';
+import { actionOf } from '../operation/expected-cluster.ts';
+import type { WalLayout } from '../operation/layout.ts';
+import { STEP } from '../operation/step-names.ts';
 import type { HostContext } from './host-context.ts';
 import type { Step } from './step.ts';
 import { requireStopped } from './stop.ts';

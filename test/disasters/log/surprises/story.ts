@@ -1,8 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LineageRecord } from '../../../../src/formats/generation.ts';
-import { historyIdOf } from '../../../../src/formats/history.ts';
+import type { LineageRecord } from '../../../../src/formats/cluster/generation.ts';
+import { historyIdOf } from '../../../../src/formats/cluster/history.ts';
 import type { SeededRandom } from '../../../simulation/seeded-random.ts';
 import type { LabHost } from '../../../support/lab-cluster.ts';
 import { until } from '../../../support/until.ts';

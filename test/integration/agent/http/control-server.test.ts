@@ -4,8 +4,12 @@ import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { openControlServer } from '../../../../src/agent/http/control-server.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
-import { CONTROL_METHODS, type ControlLine, type ControlParams } from '../../../../src/formats/control.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
+import {
+  CONTROL_METHODS,
+  type ControlLine,
+  type ControlParams,
+} from '../../../../src/formats/methods/control.ts';
 import { typed } from '../../../support/command-line.ts';
 import { collectLog, startControlAgent, withDefects } from '../../../support/control-agent.ts';
 import { sampleStatus } from '../../../support/control-samples.ts';

@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import type { MonitoringView } from '../../../../src/agent/http/monitoring-request.ts';
 import { openMonitoringServer, type MonitoringServer } from '../../../../src/agent/http/monitoring-server.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
 import { freePorts } from '../../../support/free-port.ts';
 import { silentLog } from '../../../support/silent-log.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
-import { listSegments } from '../../../../src/etcd/wal/segments.ts';
+import { listSegments } from '../../../../src/etcd/wal/records/segments.ts';
 import { processesUsing } from '../../../../src/host/procfs/open-files.ts';
 import { startMembers, type EtcdMember } from '../../../support/etcd/etcd-members.ts';
 import { etcdctl } from '../../../support/etcd/etcd-process.ts';

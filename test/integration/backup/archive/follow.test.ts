@@ -8,7 +8,7 @@ import { StoredPieces } from '../../../../src/backup/archive/stored-pieces.ts';
 import { WriteTimes } from '../../../../src/backup/changes/log-marks.ts';
 import { markedTimes, stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
 import type { LogBlock } from '../../../../src/backup/pieces/log-block.ts';
-import { compareHistories } from '../../../../src/formats/history.ts';
+import { compareHistories } from '../../../../src/formats/cluster/history.ts';
 import { openLinksOf } from '../../../../src/host/procfs/open-file-scan.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';

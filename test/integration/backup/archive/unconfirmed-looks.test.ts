@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { ArchiveOptions } from '../../../../src/backup/archive/archive.ts';
 import { markedTimes, stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { followMember } from '../../../support/log/followed-member.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

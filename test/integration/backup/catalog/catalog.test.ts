@@ -2,10 +2,10 @@ import { copyFile, readdir, readFile, rm, stat, truncate, utimes, writeFile } fr
 import { join } from 'node:path';
 import { beforeAll, afterAll, expect, test } from 'vitest';
 import { saveStream } from '../../../../src/backup/take/save-stream.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
-import { hashFile } from '../../../../src/base/hash-file.ts';
+import { hashFile } from '../../../../src/base/encodings/hash-file.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { flipByte } from '../../../support/etcd/damage.ts';
 import { etcdctl, startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';

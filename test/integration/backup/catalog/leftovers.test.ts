@@ -1,9 +1,9 @@
 import { mkdir, readdir, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { SnapshotDirectory } from '../../../../src/backup/catalog/snapshot-directory.ts';
-import { systemClock, type Clock } from '../../../../src/base/clock.ts';
-import { formatManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { SnapshotDirectory } from '../../../../src/backup/catalog/storage/snapshot-directory.ts';
+import { systemClock, type Clock } from '../../../../src/base/time/clock.ts';
+import { formatManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 

@@ -2,9 +2,9 @@ import { copyFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { unpackFixture } from '../../../support/etcd/damage.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';
 

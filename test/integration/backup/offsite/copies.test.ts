@@ -3,22 +3,22 @@ import { copyFile, cp, mkdir, readdir, readFile, rm, utimes, writeFile } from 'n
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
-import { dataNameOf, manifestNameOf } from '../../../../src/backup/offsite/copy-names.ts';
-import { fetchCopy } from '../../../../src/backup/offsite/fetch-copy.ts';
-import { listCopies } from '../../../../src/backup/offsite/list-copies.ts';
-import { lookAtStore } from '../../../../src/backup/offsite/look-at-store.ts';
-import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
-import { pushCopy } from '../../../../src/backup/offsite/push-copy.ts';
-import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { pushCopy } from '../../../../src/backup/offsite/copy-upload/push-copy.ts';
+import { lookAtStore } from '../../../../src/backup/offsite/owner/look-at-store.ts';
+import { dataNameOf, manifestNameOf } from '../../../../src/backup/offsite/store/copy-names.ts';
+import type { OffsiteContext } from '../../../../src/backup/offsite/store/offsite-context.ts';
+import { fetchCopy } from '../../../../src/backup/offsite/stored-copies/fetch-copy.ts';
+import { listCopies } from '../../../../src/backup/offsite/stored-copies/list-copies.ts';
+import { RemoteCalls } from '../../../../src/backup/stores/thread/remote-calls.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import {
   formatCopyManifest,
   textToSign,
   type CopyManifest,
 } from '../../../../src/formats/offsite/copy-manifest.ts';
-import { planWith } from '../../../../src/health/advice/commands.ts';
-import { recommendCopy } from '../../../../src/health/advice/recommend-copy.ts';
+import { recommendCopy } from '../../../../src/health/advice/actions/recommend-copy.ts';
+import { planWith } from '../../../../src/health/advice/commands/commands.ts';
 import { signText } from '../../../../src/mesh/agent-signature.ts';
 import { newestCopyIn, withFetchAdvice } from '../../../../src/recovery/sources/propose-copy.ts';
 import { viewStore } from '../../../../src/recovery/sources/view-store.ts';

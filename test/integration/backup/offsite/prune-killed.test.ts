@@ -2,11 +2,11 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { listCopies } from '../../../../src/backup/offsite/list-copies.ts';
-import { markExpired } from '../../../../src/backup/offsite/mark-expired.ts';
-import { pruneCopies } from '../../../../src/backup/offsite/prune-copies.ts';
-import { whyNoS3Server } from '../../../support/stores/s3-server.ts';
+import { markExpired } from '../../../../src/backup/offsite/retention/mark-expired.ts';
+import { pruneCopies } from '../../../../src/backup/offsite/retention/prune-copies.ts';
+import { listCopies } from '../../../../src/backup/offsite/stored-copies/list-copies.ts';
 import { silentLog } from '../../../support/silent-log.ts';
+import { whyNoS3Server } from '../../../support/stores/s3-server.ts';
 import { TcpProxy, type Fault } from '../../../support/tcp-proxy.ts';
 import { ageFiles, idOf, KEEP_ONE, openTestStore, storeCopy, type TestStore } from './signed-copies.ts';
 

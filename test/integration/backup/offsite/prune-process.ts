@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { pruneCopies } from '../../../../src/backup/offsite/prune-copies.ts';
-import type { RemoteSettings } from '../../../../src/backup/stores/remote-settings.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { pruneCopies } from '../../../../src/backup/offsite/retention/prune-copies.ts';
+import type { RemoteSettings } from '../../../../src/backup/stores/remote/remote-settings.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import type { MeshIdentity } from '../../../../src/mesh/agent-signature.ts';
 import { KEEP_ONE, openCalls } from './signed-copies.ts';
 

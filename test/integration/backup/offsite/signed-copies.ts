@@ -1,21 +1,21 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { readdir, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { KeepPolicy } from '../../../../src/backup/catalog/keep-rules.ts';
-import { dataNameOf, manifestNameOf } from '../../../../src/backup/offsite/copy-names.ts';
-import type { StoreContext } from '../../../../src/backup/offsite/offsite-context.ts';
-import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
-import type { RemoteSettings } from '../../../../src/backup/stores/remote-settings.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import type { KeepPolicy } from '../../../../src/backup/catalog/retention/keep-rules.ts';
+import { dataNameOf, manifestNameOf } from '../../../../src/backup/offsite/store/copy-names.ts';
+import type { StoreContext } from '../../../../src/backup/offsite/store/offsite-context.ts';
+import type { RemoteSettings } from '../../../../src/backup/stores/remote/remote-settings.ts';
+import { RemoteCalls } from '../../../../src/backup/stores/thread/remote-calls.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import {
   formatCopyManifest,
   textToSign,
   type CopyManifest,
 } from '../../../../src/formats/offsite/copy-manifest.ts';
 import { signText } from '../../../../src/mesh/agent-signature.ts';
+import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
 import { startS3Server, type S3Server } from '../../../support/stores/s3-server.ts';
-import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../../support/thread-programs.ts';
 

@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { logStartOf } from '../../../../src/backup/catalog/base-index.ts';
+import { logStartOf } from '../../../../src/backup/catalog/ranking/base-index.ts';
 import { readChain, type EntryRun } from '../../../../src/backup/pieces/read-chain.ts';
 import type { RunsAfter } from '../../../../src/backup/points/check-ahead.ts';
 import { makePointSnapshot } from '../../../../src/backup/points/make-point-snapshot.ts';
-import { collect } from '../../../../src/base/batches.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { collect } from '../../../../src/base/tasks/batches.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import type { ReplayTarget } from '../../../../src/host/temporary-etcd/replay-types.ts';
 import { followMember } from '../../../support/log/followed-member.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { LogEntry } from '../../../../src/backup/pieces/log-block.ts';
 import { proveLog } from '../../../../src/backup/points/prove-log.ts';
-import { requestTypeOf } from '../../../../src/etcd/wal/write-kind.ts';
-import { lastLogProof } from '../../../../src/formats/log-proof.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { requestTypeOf } from '../../../../src/etcd/wal/requests/write-kind.ts';
+import { lastLogProof } from '../../../../src/formats/snapshot/log-proof.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { testRestore, testRestoreContext } from '../../recovery/test-restore/of.ts';
 import { NEVER, put, startRecording, type Recording } from './recording.ts';
 

@@ -5,7 +5,7 @@ import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { hashSealed, sealFile } from '../../../../src/backup/sealing/sealed-file.ts';
-import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
+import { RemoteCalls } from '../../../../src/backup/stores/thread/remote-calls.ts';
 import type { ThreadOptions } from '../../../../src/base/threads/run-in-thread.ts';
 import { createThrottle, setThrottle, type Throttle } from '../../../../src/base/threads/throttle.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';

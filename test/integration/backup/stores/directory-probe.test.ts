@@ -2,10 +2,10 @@ import { mkdir, readdir, readFile, stat, utimes, writeFile } from 'node:fs/promi
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { RemoteCalls } from '../../../../src/backup/stores/remote-calls.ts';
+import { RemoteCalls } from '../../../../src/backup/stores/thread/remote-calls.ts';
 import { fill, mountSmallDisk } from '../../../support/host/small-disk.ts';
-import { filesIn } from '../../../support/stores/files-in-store.ts';
 import { MOUNTED } from '../../../support/stores/directory-store-fixture.ts';
+import { filesIn } from '../../../support/stores/files-in-store.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundleRemoteThread } from '../../../support/thread-programs.ts';
 

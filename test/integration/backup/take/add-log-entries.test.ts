@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { messageOf } from '../../../../src/base/agent-error.ts';
-import { readWal } from '../../../../src/etcd/wal/read-wal.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { messageOf } from '../../../../src/base/errors/agent-error.ts';
+import { readWal } from '../../../../src/etcd/wal/read/read-wal.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { startMembers } from '../../../support/etcd/etcd-members.ts';
 import { etcdctl, startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { replayWholeLog } from '../../../support/etcd/replay-whole-log.ts';
 import { startRestored } from '../../../support/etcd/restore-snapshot.ts';
-import { testVerifier } from '../../../support/thread-programs.ts';
 import { writeUntilKilled } from '../../../support/etcd/write-load.ts';
+import { testVerifier } from '../../../support/thread-programs.ts';
 import { randomFrom, writeAtRandom } from '../../etcd/data-directory/random-writes.ts';
 import { backupOf, type TestBackup } from './backup-of.ts';
 

@@ -1,8 +1,8 @@
 import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
 import { createBackup, type Backup, type BackupOptions } from '../../../../src/backup/take/take-snapshot.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { connectEtcd, type EtcdClient } from '../../../../src/etcd/client/client.ts';
-import { reportsDefragmentation } from '../../../../src/etcd/client/defragmentation.ts';
+import { reportsDefragmentation } from '../../../../src/etcd/client/http-pages/defragmentation.ts';
 import { logApplier } from '../../../../src/host/temporary-etcd/apply-log.ts';
 import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
 import type { RunningEtcd } from '../../../support/etcd/etcd-process.ts';

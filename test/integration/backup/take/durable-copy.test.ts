@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
 import { removeLeftovers } from '../../../../src/backup/catalog/storage/remove-leftovers.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { fillEtcd } from '../../../support/etcd/fill-etcd.ts';
 import { startRestored } from '../../../support/etcd/restore-snapshot.ts';

@@ -13,11 +13,11 @@ import {
 } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { expect, test } from 'vitest';
-import { SnapshotDirectory } from '../../../../src/backup/catalog/snapshot-directory.ts';
+import { SnapshotDirectory } from '../../../../src/backup/catalog/storage/snapshot-directory.ts';
 import { collectFiles, type CollectedFiles } from '../../../../src/backup/take/collect-files.ts';
 import type { SkippedResult, TakenResult } from '../../../../src/backup/take/take-snapshot.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
-import { contentOf } from '../../../../src/formats/included-files.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
+import { contentOf } from '../../../../src/formats/snapshot/included-files.ts';
 import { parkedPathOf } from '../../../../src/host/supervisor/parked-manifest.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { mountShare, WHY_NO_SHARE } from '../../../support/host/hanging-share.ts';

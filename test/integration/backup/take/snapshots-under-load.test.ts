@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import type { TakenResult } from '../../../../src/backup/take/take-snapshot.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { RUNS_ALL } from '../../../support/all-cases.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
-import { labelsIn, RecordedWrites } from '../../../support/host/recorded-writes.ts';
 import { startRestored } from '../../../support/etcd/restore-snapshot.ts';
+import { labelsIn, RecordedWrites } from '../../../support/host/recorded-writes.ts';
 import { backupOf } from './backup-of.ts';
 
 const NEVER = new AbortController().signal;

@@ -7,7 +7,7 @@ import {
   type SkippedResult,
   type TakenResult,
 } from '../../../../src/backup/take/take-snapshot.ts';
-import type { KeyValueHash } from '../../../../src/etcd/client/maintenance.ts';
+import type { KeyValueHash } from '../../../../src/etcd/client/grpc-calls/maintenance.ts';
 import { databaseOf } from '../../../../src/etcd/data-directory/paths.ts';
 import { damageBranch, sha256Of } from '../../../support/etcd/damage.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';

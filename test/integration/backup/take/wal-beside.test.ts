@@ -2,8 +2,8 @@ import { appendFile, open, readdir, rename, rm, truncate } from 'node:fs/promise
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { createBackup } from '../../../../src/backup/take/take-snapshot.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

@@ -2,9 +2,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/agent-error.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
 import { fnv1a64 } from '../../../../src/etcd/bbolt/meta.ts';
-import { verifyKeyspace } from '../../../../src/etcd/mvcc/verify-keyspace.ts';
+import { verifyKeyspace } from '../../../../src/etcd/mvcc/verify/verify-keyspace.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 const FIXTURE = join(import.meta.dirname, '..', '..', '..', 'fixtures', 'etcd-3.6.16', 'streamed.db.gz');

@@ -1,9 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { AgentError, asAgentError } from '../../../../src/base/agent-error.ts';
-import { AuthToken } from '../../../../src/etcd/client/auth-token.ts';
+import { AgentError, asAgentError } from '../../../../src/base/errors/agent-error.ts';
 import { connectEtcd, type EtcdClient } from '../../../../src/etcd/client/client.ts';
+import { AuthToken } from '../../../../src/etcd/client/connection/auth-token.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 

@@ -1,10 +1,10 @@
 import { copyFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
-import { findCredentialProblems } from '../../../../src/host/discovery/credential-problems.ts';
-import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
+import { settingsOf } from '../../../../src/host/discovery/launch/etcd-settings.ts';
+import { findCredentialProblems } from '../../../../src/host/discovery/mismatches/credential-problems.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { freePorts } from '../../../support/free-port.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

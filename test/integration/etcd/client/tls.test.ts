@@ -2,7 +2,7 @@ import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connectEtcd, type EtcdClient } from '../../../../src/etcd/client/client.ts';
-import type { EtcdTlsFiles } from '../../../../src/etcd/client/connection-options.ts';
+import type { EtcdTlsFiles } from '../../../../src/etcd/client/connection/connection-options.ts';
 import { makeCertificates, type CertificateFiles, type Certificates } from '../../../support/certificates.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { freePorts } from '../../../support/free-port.ts';

@@ -5,7 +5,7 @@ import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import type { MemberToBuild } from '../../../../src/etcd/data-directory/build-member.ts';
 import { memberBuilder } from '../../../../src/etcd/data-directory/member-builder.ts';
-import { raftSnapshotName } from '../../../../src/etcd/wal/raft-snapshot.ts';
+import { raftSnapshotName } from '../../../../src/etcd/wal/write/raft-snapshot.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundledThread } from '../../../support/thread-programs.ts';
 import { wholeMember } from './whole-member.ts';

@@ -2,7 +2,7 @@ import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { probeRename } from '../../../../src/etcd/data-directory/rename-probe.ts';
-import { sweepStaging } from '../../../../src/recovery/restore/set-aside.ts';
+import { sweepStaging } from '../../../../src/recovery/restore/old-data/set-aside.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 test('many probes of one directory can run at the same time, and leave nothing', async () => {

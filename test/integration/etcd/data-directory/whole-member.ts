@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { allBytesIn, fieldAt } from '../../../../src/base/protobuf-message.ts';
+import { allBytesIn, fieldAt } from '../../../../src/base/encodings/protobuf.ts';
 import { findBucket, rootBucket } from '../../../../src/etcd/bbolt/bucket.ts';
 import { checkDatabase } from '../../../../src/etcd/bbolt/check-database.ts';
 import { entries } from '../../../../src/etcd/bbolt/cursor.ts';
 import { openPageFile } from '../../../../src/etcd/bbolt/page-file.ts';
-import { RecordReader } from '../../../../src/etcd/wal/record-reader.ts';
-import { openSegment } from '../../../../src/etcd/wal/segment-file.ts';
+import { RecordReader } from '../../../../src/etcd/wal/records/record-reader.ts';
+import { openSegment } from '../../../../src/etcd/wal/records/segment-file.ts';
 
 const NEVER = new AbortController().signal;
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { AuthState } from '../../../../src/formats/auth-state.ts';
+import type { AuthState } from '../../../../src/formats/cluster/auth-state.ts';
 import { startMembers } from '../../../support/etcd/etcd-members.ts';
 import { etcdctl, startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';

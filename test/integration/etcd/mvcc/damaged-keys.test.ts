@@ -2,12 +2,12 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/agent-error.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
 import { openPageFile, type PageFile } from '../../../../src/etcd/bbolt/page-file.ts';
-import { findLastChange } from '../../../../src/etcd/mvcc/find-last-change.ts';
-import { largestPrefixes } from '../../../../src/etcd/mvcc/largest-prefixes.ts';
-import { liveKeys } from '../../../../src/etcd/mvcc/live-keys.ts';
-import { readMembership } from '../../../../src/etcd/mvcc/membership.ts';
+import { readMembership } from '../../../../src/etcd/mvcc/buckets/membership.ts';
+import { findLastChange } from '../../../../src/etcd/mvcc/changes/find-last-change.ts';
+import { largestPrefixes } from '../../../../src/etcd/mvcc/live-keys/largest-prefixes.ts';
+import { liveKeys } from '../../../../src/etcd/mvcc/live-keys/live-keys.ts';
 import { unpackFixture } from '../../../support/etcd/damage.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { findBucket, rootBucket } from '../../../../src/etcd/bbolt/bucket.ts';
 import { entries } from '../../../../src/etcd/bbolt/cursor.ts';
 import { openPageFile, type PageFile } from '../../../../src/etcd/bbolt/page-file.ts';
-import { readKeyspaceFacts } from '../../../../src/etcd/mvcc/keyspace-facts.ts';
+import { readKeyspaceFacts } from '../../../../src/etcd/mvcc/buckets/keyspace-facts.ts';
 import { Crc32c } from '../../../support/etcd/crc32c.ts';
 import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

@@ -1,10 +1,10 @@
 import { readdir } from 'node:fs/promises';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { KeyRun } from '../../../../src/etcd/mvcc/key-run.ts';
-import type { KeyState } from '../../../../src/etcd/mvcc/live-key.ts';
-import { mergeRuns } from '../../../../src/etcd/mvcc/merge-runs.ts';
-import { SpilledRuns } from '../../../../src/etcd/mvcc/spilled-runs.ts';
+import type { KeyState } from '../../../../src/etcd/mvcc/live-keys/live-key.ts';
+import { KeyRun } from '../../../../src/etcd/mvcc/live-keys/live-keys.ts';
+import { mergeRuns } from '../../../../src/etcd/mvcc/live-keys/merge-runs.ts';
+import { SpilledRuns } from '../../../../src/etcd/mvcc/live-keys/spilled-runs.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 function state(key: string, modRevision: number, isDeleted: boolean): KeyState {

@@ -4,11 +4,14 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/agent-error.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
 import { findBucket, rootBucket } from '../../../../src/etcd/bbolt/bucket.ts';
 import { entries } from '../../../../src/etcd/bbolt/cursor.ts';
 import { openPageFile } from '../../../../src/etcd/bbolt/page-file.ts';
-import { verifyKeyspace, type KeyspaceVerification } from '../../../../src/etcd/mvcc/verify-keyspace.ts';
+import {
+  verifyKeyspace,
+  type KeyspaceVerification,
+} from '../../../../src/etcd/mvcc/verify/verify-keyspace.ts';
 import { RUNS_ALL } from '../../../support/all-cases.ts';
 import { snapshotStatus } from '../../../support/etcd/restore-snapshot.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

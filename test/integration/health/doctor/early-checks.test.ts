@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
-import { withinTime } from '../../../../src/base/within-time.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
+import { withinTime } from '../../../../src/base/time/within-time.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
 import { earlySteps, findEarlyProblems } from '../../../../src/health/doctor/early-checks.ts';
 import { agentSection } from '../../../../src/host/config/sections/agent.ts';

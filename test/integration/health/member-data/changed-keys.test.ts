@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { ChangedKeys } from '../../../../src/formats/lost-keys.ts';
+import type { ChangedKeys } from '../../../../src/formats/recovery/lost-keys.ts';
 import { findChangedKeys } from '../../../../src/health/member-data/changed-keys.ts';
 import { RUNS_ALL } from '../../../support/all-cases.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';

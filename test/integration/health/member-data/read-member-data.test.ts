@@ -1,18 +1,18 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { messageOf } from '../../../../src/base/agent-error.ts';
+import { messageOf } from '../../../../src/base/errors/agent-error.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
 import { readMembers } from '../../../../src/etcd/client/cluster-reads.ts';
-import type { HostFacts } from '../../../../src/formats/host-facts.ts';
+import type { HostFacts } from '../../../../src/formats/recovery/host-facts.ts';
 import { readMemberData } from '../../../../src/health/member-data/read-member-data.ts';
 import { variant } from '../../../support/all-cases.ts';
 import { startMembers, type EtcdMember } from '../../../support/etcd/etcd-members.ts';
 import { etcdctl, startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';
 import { replayWholeLog } from '../../../support/etcd/replay-whole-log.ts';
-import { testVerifier } from '../../../support/thread-programs.ts';
 import { writeUntilKilled } from '../../../support/etcd/write-load.ts';
+import { testVerifier } from '../../../support/thread-programs.ts';
 
 const NEVER = new AbortController().signal;
 const LOAD_TIMEOUT_MS = 120_000;

@@ -1,8 +1,8 @@
 import { appendFile, mkdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
-import type { AuditEvent } from '../../../../src/formats/audit-record.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
+import type { AuditEvent } from '../../../../src/formats/host/audit-record.ts';
 import { auditHeadPath, auditPath, findAuditFiles } from '../../../../src/host/audit/audit-files.ts';
 import { AuditLog } from '../../../../src/host/audit/audit-log.ts';
 import { readAuditHead } from '../../../../src/host/audit/read-audit.ts';

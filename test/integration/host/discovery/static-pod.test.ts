@@ -9,8 +9,8 @@ import {
   keepEtcdctl,
   keepEtcdProgram,
   programsDirOf,
-} from '../../../../src/host/discovery/kept-program.ts';
-import { giveDataToPod } from '../../../../src/host/supervisor-kinds/static-pod/data-owner.ts';
+} from '../../../../src/host/discovery/pods/kept-program.ts';
+import { giveDataToPod } from '../../../../src/host/supervisor-kinds/static-pod/static-pod-supervisor.ts';
 import { makeCertificates } from '../../../support/certificates.ts';
 import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';

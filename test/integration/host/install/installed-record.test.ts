@@ -2,7 +2,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { messageOf } from '../../../../src/base/agent-error.ts';
+import { messageOf } from '../../../../src/base/errors/agent-error.ts';
 import { readRecord } from '../../../../src/host/install/plan-install.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 

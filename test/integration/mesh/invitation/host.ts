@@ -1,7 +1,7 @@
-import { systemClock, type Clock } from '../../../../src/base/clock.ts';
-import type { AuditEvent } from '../../../../src/formats/audit-record.ts';
-import type { Config } from '../../../../src/host/config/config-schema.ts';
-import { withIdentity } from '../../../../src/host/config/own-identity.ts';
+import { systemClock, type Clock } from '../../../../src/base/time/clock.ts';
+import type { AuditEvent } from '../../../../src/formats/host/audit-record.ts';
+import { withIdentity } from '../../../../src/host/config/load/own-identity.ts';
+import type { Config } from '../../../../src/host/config/sections/config-schema.ts';
 import { createIdentity } from '../../../../src/host/identity/create-identity.ts';
 import { readIdentity } from '../../../../src/host/identity/own-identity.ts';
 import { AgentList } from '../../../../src/mesh/invitation/agent-list.ts';

@@ -1,7 +1,7 @@
 import { readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { systemClock, type Clock } from '../../../../src/base/clock.ts';
+import { systemClock, type Clock } from '../../../../src/base/time/clock.ts';
 import { createIdentity } from '../../../../src/host/identity/create-identity.ts';
 import { parseAgents } from '../../../../src/host/identity/known-agents.ts';
 import { findsAgent } from '../../../../src/mesh/invitation/find-agent.ts';

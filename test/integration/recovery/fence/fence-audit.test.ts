@@ -1,19 +1,19 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
-import type { Generation } from '../../../../src/formats/generation.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
+import type { Generation } from '../../../../src/formats/cluster/generation.ts';
 import { findAuditFiles } from '../../../../src/host/audit/audit-files.ts';
 import { AuditLog } from '../../../../src/host/audit/audit-log.ts';
 import { verifyAudit } from '../../../../src/host/audit/verify-audit.ts';
 import type { Supervisor } from '../../../../src/host/supervisor/supervisor.ts';
 import { FenceController } from '../../../../src/recovery/fence/fence-controller.ts';
-import { silentLog } from '../../../support/silent-log.ts';
 import {
   NEVER,
   openProcessFixture,
   type SupervisorFixture,
 } from '../../../support/host/supervisor-fixtures.ts';
+import { silentLog } from '../../../support/silent-log.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 const OLD = 'a'.repeat(16);

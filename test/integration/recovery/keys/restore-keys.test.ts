@@ -3,12 +3,12 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { auditHandlers } from '../../../../src/agent/control/audit-handlers.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { AuditLog } from '../../../../src/host/audit/audit-log.ts';
 import { typed } from '../../../support/command-line.ts';
 import { startControlAgent } from '../../../support/control-agent.ts';
-import { personAtTerminal } from '../../../support/person-at-terminal.ts';
 import { putInTransactions } from '../../../support/etcd/put-many.ts';
+import { personAtTerminal } from '../../../support/person-at-terminal.ts';
 import { silentLog } from '../../../support/silent-log.ts';
 import { linesOf, never, restoreKeysScene, sha256Of } from './scene.ts';
 

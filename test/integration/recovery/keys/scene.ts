@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Surroundings } from '../../../../src/cli/session.ts';
 import { openPageFile } from '../../../../src/etcd/bbolt/page-file.ts';
 import { connectEtcd, type EtcdClient } from '../../../../src/etcd/client/client.ts';
-import type { EtcdTlsFiles } from '../../../../src/etcd/client/connection-options.ts';
+import type { EtcdTlsFiles } from '../../../../src/etcd/client/connection/connection-options.ts';
 import { keySourceOf, type KeySource } from '../../../../src/recovery/keys/key-source.ts';
 import { typed, type Finished } from '../../../support/command-line.ts';
 import { startEtcd, type EtcdOptions, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import type { Surroundings } from '../../../../src/cli/session.ts';
 import type { Finished } from '../../../support/command-line.ts';
 import {

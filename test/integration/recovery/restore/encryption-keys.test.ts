@@ -4,8 +4,8 @@ import { expect, test } from 'vitest';
 import { PeerMethods } from '../../../../src/agent/parts/peer-methods.ts';
 import { parkedPathOf } from '../../../../src/host/supervisor/parked-manifest.ts';
 import type { CallAgent } from '../../../../src/mesh/call-agent.ts';
-import { askForKeyWarnings } from '../../../../src/recovery/restore/encryption/ask-for-keys.ts';
-import { encryptionMethods } from '../../../../src/recovery/restore/serve-encryption-keys.ts';
+import { encryptionMethods } from '../../../../src/recovery/restore/inspect/serve-encryption-keys.ts';
+import { askForKeyWarnings } from '../../../../src/recovery/restore/planner/ask-for-keys.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import {
   configOf,

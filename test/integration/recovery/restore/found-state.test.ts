@@ -1,10 +1,10 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
 import { isAnswer } from '../../../../src/etcd/client/cluster-reads.ts';
-import { foundState } from '../../../../src/recovery/restore/found-state.ts';
+import { foundState } from '../../../../src/recovery/restore/inspect/inspect-host.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { freePorts } from '../../../support/free-port.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

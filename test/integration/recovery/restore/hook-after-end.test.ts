@@ -1,10 +1,10 @@
 import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { expectedIdentity } from '../../../../src/recovery/restore/gate/expected-identity.ts';
 import { hookEnvironment } from '../../../../src/recovery/restore/hooks/hook-environment.ts';
 import type { HookRecord } from '../../../../src/recovery/restore/hooks/hook-record.ts';
-import { runHookAfterEnd } from '../../../../src/recovery/restore/hooks/hook-runs.ts';
+import { expectedIdentity } from '../../../../src/recovery/restore/operation/expected-identity.ts';
+import { runHookAfterEnd } from '../../../../src/recovery/restore/runner/hook-runs.ts';
 import { samplePlan } from '../../../support/control-samples.ts';
 import { silentLog } from '../../../support/silent-log.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

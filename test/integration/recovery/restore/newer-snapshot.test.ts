@@ -1,14 +1,17 @@
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
-import { databaseFacts } from '../../../../src/backup/catalog/database-facts.ts';
-import { refuseNewerSnapshot, versionOfSnapshot } from '../../../../src/recovery/restore/plan-versions.ts';
-import { startEtcd } from '../../../support/etcd/etcd-process.ts';
+import { databaseFacts } from '../../../../src/backup/catalog/verify/database-facts.ts';
+import {
+  refuseNewerSnapshot,
+  versionOfSnapshot,
+} from '../../../../src/recovery/restore/plan/plan-versions.ts';
 import {
   isBuilt,
   pinnedReleases,
   programsOf,
   type EtcdRelease,
 } from '../../../../tools/programs/etcd-releases.ts';
+import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { startRestored } from '../../../support/etcd/restore-snapshot.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';

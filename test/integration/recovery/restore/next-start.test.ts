@@ -1,12 +1,12 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
-import { findCredentialProblems } from '../../../../src/host/discovery/credential-problems.ts';
-import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
-import type { SettingsCheck } from '../../../../src/host/discovery/find-differences.ts';
-import { nextEtcdOfUnit } from '../../../../src/host/discovery/find-etcd.ts';
-import { inspectNextStart, readLimits } from '../../../../src/recovery/restore/inspect-next-start.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
+import { settingsOf } from '../../../../src/host/discovery/launch/etcd-settings.ts';
+import { nextEtcdOfUnit } from '../../../../src/host/discovery/member/find-etcd.ts';
+import { findCredentialProblems } from '../../../../src/host/discovery/mismatches/credential-problems.ts';
+import type { SettingsCheck } from '../../../../src/host/discovery/mismatches/find-differences.ts';
+import { inspectNextStart, readLimits } from '../../../../src/recovery/restore/inspect/inspect-next-start.ts';
 import { makeCertificates } from '../../../support/certificates.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import { bundledThread } from '../../../support/thread-programs.ts';

@@ -1,9 +1,9 @@
 import { execa } from 'execa';
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
-import type { GateFacts } from '../../../../src/formats/restore-messages.ts';
+import type { GateFacts } from '../../../../src/formats/recovery/messages.ts';
 import { findFailedCheck } from '../../../../src/recovery/restore/gate/gate-verdict.ts';
 import { probeMember } from '../../../../src/recovery/restore/gate/probe-gate.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';

@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs';
 import { chmod, chown, mkdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/agent-error.ts';
-import type { WorkingPhase } from '../../../../src/recovery/restore/phases.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
+import type { WorkingPhase } from '../../../../src/recovery/restore/operation/phases.ts';
 import { samplePlan } from '../../../support/control-samples.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 import {

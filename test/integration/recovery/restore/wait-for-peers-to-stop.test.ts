@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
-import { waitForPeersToStop } from '../../../../src/recovery/restore/operation-context.ts';
+import { waitForPeersToStop } from '../../../../src/recovery/restore/runner/operation-context.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
 import { freePorts } from '../../../support/free-port.ts';
 

@@ -1,10 +1,10 @@
 import { rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { findLatestCopy } from '../../../../src/backup/offsite/choose-copy.ts';
-import { listCopiesForLatest } from '../../../../src/backup/offsite/list-copies.ts';
-import type { OffsiteContext } from '../../../../src/backup/offsite/offsite-context.ts';
-import { REVISION_STEP } from '../../../../src/formats/revision-step.ts';
-import { planWith } from '../../../../src/health/advice/commands.ts';
+import type { OffsiteContext } from '../../../../src/backup/offsite/store/offsite-context.ts';
+import { findLatestCopy } from '../../../../src/backup/offsite/stored-copies/choose-copy.ts';
+import { listCopiesForLatest } from '../../../../src/backup/offsite/stored-copies/list-copies.ts';
+import { REVISION_STEP } from '../../../../src/formats/cluster/revision-step.ts';
+import { planWith } from '../../../../src/health/advice/commands/commands.ts';
 import { newestCopyIn } from '../../../../src/recovery/sources/propose-copy.ts';
 import { viewStore } from '../../../../src/recovery/sources/view-store.ts';
 import { CLUSTER_ID } from '../../../support/log/sample-pieces.ts';

@@ -1,9 +1,9 @@
 import { cp, rename, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { localIdentity } from '../../../../src/etcd/data-directory/local-identity.ts';
 import { memberPathsOf } from '../../../../src/etcd/data-directory/paths.ts';
-import type { LineageRecord } from '../../../../src/formats/generation.ts';
+import type { LineageRecord } from '../../../../src/formats/cluster/generation.ts';
 import { OwnLog } from '../../../../src/recovery/start-guard/own-log.ts';
 import { ReturnedData } from '../../../../src/recovery/start-guard/returned-data.ts';
 import { startMembers } from '../../../support/etcd/etcd-members.ts';

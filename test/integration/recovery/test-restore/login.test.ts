@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { LoginSettings } from '../../../../src/etcd/client/read-login.ts';
+import type { LoginSettings } from '../../../../src/etcd/client/connection/read-login.ts';
 import { makeCertificates } from '../../../support/certificates.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { backupOf, type TestBackup } from '../../backup/take/backup-of.ts';

@@ -1,5 +1,5 @@
 import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { memberBuilder } from '../../../../src/etcd/data-directory/member-builder.ts';
 import type { TestRestoreContext } from '../../../../src/recovery/test-restore/context.ts';
 import {

@@ -2,11 +2,11 @@ import { chmod, readdir, readFile, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Catalog } from '../../../../src/backup/catalog/catalog.ts';
-import { formatManifest, type SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { formatManifest, type SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { unpackFixture } from '../../../support/etcd/damage.ts';
 import { etcdBinary } from '../../../support/etcd/etcd-binaries.ts';
-import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { makeUnbootable } from '../../../support/etcd/unbootable.ts';
+import { openTestCatalog } from '../../../support/open-catalog.ts';
 import { testRestore, testRestoreContext, NEVER } from './of.ts';
 
 /** A catalog with one snapshot of a real etcd 3.4, with leases, compactions and deletions in it. */

@@ -1,8 +1,8 @@
 import { access, chmod, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../src/base/clock.ts';
-import { spawnDetached } from '../../../../src/base/spawn-detached.ts';
+import { spawnDetached } from '../../../../src/base/processes/spawn-detached.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { identifyProcess, isAlive } from '../../../../src/host/procfs/process-identity.ts';
 import { bootEtcd } from '../../../../src/host/temporary-etcd/boot-etcd.ts';
 import { lowPriority } from '../../../../src/host/temporary-etcd/low-priority.ts';

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { openResponseLines } from '../../../../src/agent/http/response-lines.ts';
-import type { Clock } from '../../../../src/base/clock.ts';
-import type { ControlLine, Progress } from '../../../../src/formats/control.ts';
+import type { Clock } from '../../../../src/base/time/clock.ts';
+import type { ControlLine, Progress } from '../../../../src/formats/methods/control.ts';
 import { sampleView } from '../../../support/control-samples.ts';
 import { readWritten } from '../../../support/etcd/read-written.ts';
 

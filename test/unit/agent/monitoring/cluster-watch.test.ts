@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { ClusterWatch } from '../../../../src/agent/monitoring/cluster-watch.ts';
-import type { Clock } from '../../../../src/base/clock.ts';
-import type { ClusterStatus } from '../../../../src/formats/cluster-status.ts';
-import type { OperationView } from '../../../../src/formats/operation-view.ts';
+import type { Clock } from '../../../../src/base/time/clock.ts';
+import type { OperationView } from '../../../../src/formats/recovery/operation-view.ts';
+import type { ClusterStatus } from '../../../../src/formats/status/cluster-status.ts';
 import { silentLog } from '../../../support/silent-log.ts';
 
 /** Time passes only in `sleep`, which ends at once. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { memoize } from '../../../../src/base/memoize.ts';
+import { memoize } from '../../../../src/base/time/memoize.ts';
 
 function counter(): {
   read: () => Promise<number>;

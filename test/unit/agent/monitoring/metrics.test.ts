@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { METRICS, type MetricDefinition } from '../../../../src/agent/monitoring/metric-definitions.ts';
 import { renderMetrics, sample } from '../../../../src/agent/monitoring/metrics.ts';
-import { FORMER_METRICS } from '../../../../src/formats/former-names.ts';
+import { FORMER_METRICS } from '../../../../src/formats/earlier-releases/former-names.ts';
 
 test('a page contains only the families with samples, and nothing from earlier pages', async () => {
   await renderMetrics([sample('etcd_lifeboat_hold', true)]);

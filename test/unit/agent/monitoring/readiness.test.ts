@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { checkReadiness, type ReadinessFacts } from '../../../../src/agent/monitoring/readiness.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
 import { sampleManifest, sampleStatus } from '../../../support/control-samples.ts';
 
 const NOW_MS = Date.parse('2026-11-23T15:00:00.000Z');

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { levelOf } from '../../../../src/agent/page/level.ts';
 import { nextSteps } from '../../../../src/agent/page/next-steps.ts';
-import type { ClusterStatus } from '../../../../src/formats/cluster-status.ts';
-import type { OperationView } from '../../../../src/formats/operation-view.ts';
-import type { Proposal } from '../../../../src/formats/restore-plan.ts';
+import type { OperationView } from '../../../../src/formats/recovery/operation-view.ts';
+import type { Proposal } from '../../../../src/formats/recovery/plan.ts';
+import type { ClusterStatus } from '../../../../src/formats/status/cluster-status.ts';
 
 const HEALTHY: ClusterStatus = {
   at: '2026-12-23T03:00:00Z',

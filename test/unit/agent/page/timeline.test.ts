@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { countEvents } from '../../../../src/agent/page/count-events.ts';
-import { fillTimeline } from '../../../../src/health/assessment/timeline.ts';
+import { fillTimeline } from '../../../../src/health/assessment/overview/timeline.ts';
 
 test('the timeline ends with the current period, and has empty ones where nothing happened', () => {
   const event = { hours: 1, snapshots: 2, failed: 1, restores: 0 } as const;

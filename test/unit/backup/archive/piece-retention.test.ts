@@ -5,8 +5,8 @@ import {
   type LocalBase,
   type RetentionFacts,
 } from '../../../../src/backup/archive/piece-retention.ts';
-import { chooseForRoom, decideRetention } from '../../../../src/backup/catalog/retention.ts';
-import type { PieceSummary } from '../../../../src/formats/log-piece.ts';
+import { chooseForRoom, decideRetention } from '../../../../src/backup/catalog/retention/retention.ts';
+import type { PieceSummary } from '../../../../src/formats/log/log-piece.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const HOUR_MS = 3_600_000;

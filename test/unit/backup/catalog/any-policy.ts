@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import type { KeepPolicy } from '../../../../src/backup/catalog/keep-rules.ts';
+import type { KeepPolicy } from '../../../../src/backup/catalog/retention/keep-rules.ts';
 
 const MAX_WITHIN_MS = 40 * 86_400_000;
 

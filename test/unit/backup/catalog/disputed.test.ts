@@ -1,10 +1,14 @@
 import { expect, test } from 'vitest';
-import { findLatest } from '../../../../src/backup/catalog/find-latest.ts';
-import { withVerification } from '../../../../src/backup/catalog/grade.ts';
-import { chooseExpired, chooseForRoom, findEndedHistory } from '../../../../src/backup/catalog/retention.ts';
+import { findLatest } from '../../../../src/backup/catalog/ranking/find-latest.ts';
+import {
+  chooseExpired,
+  chooseForRoom,
+  findEndedHistory,
+} from '../../../../src/backup/catalog/retention/retention.ts';
+import { withVerification } from '../../../../src/backup/catalog/verify/grade.ts';
 import { chooseMissingCopy } from '../../../../src/backup/peers/choose-copy.ts';
-import { isDisputed, withContradiction } from '../../../../src/formats/snapshot-dispute.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { isDisputed, withContradiction } from '../../../../src/formats/snapshot/snapshot-dispute.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const at = '2026-11-23T15:00:00.000Z';

@@ -1,9 +1,13 @@
 import { expect, test } from 'vitest';
-import { summarize } from '../../../../src/backup/catalog/catalog-summary.ts';
-import { findLatest } from '../../../../src/backup/catalog/find-latest.ts';
-import { chooseExpired, chooseForRoom, findEndedHistory } from '../../../../src/backup/catalog/retention.ts';
-import { MADE_FOR_POINT } from '../../../../src/formats/point-snapshot.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import { findLatest } from '../../../../src/backup/catalog/ranking/find-latest.ts';
+import {
+  chooseExpired,
+  chooseForRoom,
+  findEndedHistory,
+} from '../../../../src/backup/catalog/retention/retention.ts';
+import { summarize } from '../../../../src/backup/catalog/storage/catalog-summary.ts';
+import { MADE_FOR_POINT } from '../../../../src/formats/snapshot/point-snapshot.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const RULE = { keep: { last: 1 }, keepReceived: 1 };

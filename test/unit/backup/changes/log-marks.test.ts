@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { canBeLatest } from '../../../../src/backup/catalog/grade.ts';
+import { canBeLatest } from '../../../../src/backup/catalog/verify/grade.ts';
 import { chooseRevisions } from '../../../../src/backup/changes/choose-revisions.ts';
 import { timeOfMark, WriteTimes } from '../../../../src/backup/changes/log-marks.ts';
 import { chainsOf, sinceLastEnd } from '../../../../src/backup/histories/group-files.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { CLUSTER_ID, samplePiece } from '../../../support/log/sample-pieces.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 

@@ -1,12 +1,16 @@
 import { createHash } from 'node:crypto';
 import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
 import type { HistoryFacts } from '../../../../src/backup/histories/map-histories.ts';
-import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
+import type { OffsiteCopy } from '../../../../src/backup/offsite/store/offsite-copy.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
-import type { Generation, LineageRecord } from '../../../../src/formats/generation.ts';
-import { ENDED_WITHOUT_ORIGIN, historyIdOf, MADE_UP_ORIGIN } from '../../../../src/formats/history.ts';
-import { REVISION_STEP } from '../../../../src/formats/revision-step.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import type { Generation, LineageRecord } from '../../../../src/formats/cluster/generation.ts';
+import {
+  ENDED_WITHOUT_ORIGIN,
+  historyIdOf,
+  MADE_UP_ORIGIN,
+} from '../../../../src/formats/cluster/history.ts';
+import { REVISION_STEP } from '../../../../src/formats/cluster/revision-step.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { historiesAfter } from '../../../../src/health/history/ended-histories.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 

@@ -1,13 +1,17 @@
 import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import { ChainUpload } from '../../../../src/backup/offsite/log/chain-upload.ts';
-import { collectBlocks } from '../../../../src/backup/offsite/log/collect-blocks.ts';
-import { expirePieces, type StoredBase } from '../../../../src/backup/offsite/log/expire-pieces.ts';
-import { findDoubtful, type StoredPiece } from '../../../../src/backup/offsite/log/list-pieces.ts';
-import { parsePieceName, pieceNameOf, startOfNames } from '../../../../src/backup/offsite/log/piece-names.ts';
-import { mergeFacts } from '../../../../src/backup/offsite/log/stored-facts.ts';
+import { ChainUpload } from '../../../../src/backup/offsite/log-upload/chain-upload.ts';
+import { collectBlocks } from '../../../../src/backup/offsite/log-upload/collect-blocks.ts';
+import { mergeFacts } from '../../../../src/backup/offsite/log-upload/stored-facts.ts';
+import { expirePieces, type StoredBase } from '../../../../src/backup/offsite/retention/expire-pieces.ts';
+import { findDoubtful, type StoredPiece } from '../../../../src/backup/offsite/stored-log/list-pieces.ts';
+import {
+  parsePieceName,
+  pieceNameOf,
+  startOfNames,
+} from '../../../../src/backup/offsite/stored-log/piece-names.ts';
 import { encodeBlock, type LogBlock } from '../../../../src/backup/pieces/log-block.ts';
-import { isRemoteName } from '../../../../src/backup/stores/remote-name.ts';
+import { isRemoteName } from '../../../../src/backup/stores/remote/remote-name.ts';
 import type { StoredFacts } from '../../../../src/formats/offsite/log-upload.ts';
 import { CLUSTER_ID } from '../../../support/log/sample-pieces.ts';
 

@@ -1,17 +1,17 @@
 import fc from 'fast-check';
-import type { KeepPolicy } from '../../../../src/backup/catalog/keep-rules.ts';
-import type { Lineage } from '../../../../src/backup/catalog/ranking.ts';
+import type { Lineage } from '../../../../src/backup/catalog/ranking/ranking.ts';
+import type { KeepPolicy } from '../../../../src/backup/catalog/retention/keep-rules.ts';
+import type * as retention from '../../../../src/backup/offsite/retention/copy-retention.ts';
 import {
   dataNameOf,
   EXPIRED_NAME,
   manifestNameOf,
   nameIn,
   PIN_NAME,
-} from '../../../../src/backup/offsite/copy-names.ts';
-import type * as retention from '../../../../src/backup/offsite/copy-retention.ts';
-import type { OffsiteCopy } from '../../../../src/backup/offsite/offsite-copy.ts';
-import { sortedFiles } from '../../../../src/backup/stores/remote-name.ts';
-import type { RemoteFile } from '../../../../src/backup/stores/remote-store.ts';
+} from '../../../../src/backup/offsite/store/copy-names.ts';
+import type { OffsiteCopy } from '../../../../src/backup/offsite/store/offsite-copy.ts';
+import { sortedFiles } from '../../../../src/backup/stores/remote/remote-name.ts';
+import type { RemoteFile } from '../../../../src/backup/stores/remote/remote-store.ts';
 import type { CopyManifest } from '../../../../src/formats/offsite/copy-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 import { anyPolicyUpTo } from '../catalog/any-policy.ts';

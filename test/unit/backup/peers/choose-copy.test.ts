@@ -5,7 +5,7 @@ import {
   findNewerElsewhere,
   type HostSnapshots,
 } from '../../../../src/backup/peers/choose-copy.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const lineage = (): 'own' => 'own';

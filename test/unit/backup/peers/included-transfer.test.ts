@@ -1,8 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { fetchIncludedFiles, serveIncludedFiles } from '../../../../src/backup/peers/included-transfer.ts';
-import { sha256Of, type IncludedFile, type IncludedFiles } from '../../../../src/formats/included-files.ts';
-import type { PeerParams, PeerResult } from '../../../../src/formats/peer-methods.ts';
+import type { PeerParams, PeerResult } from '../../../../src/formats/methods/peer-methods.ts';
+import {
+  sha256Of,
+  type IncludedFile,
+  type IncludedFiles,
+} from '../../../../src/formats/snapshot/included-files.ts';
 import type { CallAgent } from '../../../../src/mesh/call-agent.ts';
 
 type Answer = PeerResult<'snapshot.files'>;

@@ -5,9 +5,9 @@ import { expect, test } from 'vitest';
 import { peerLog } from '../../../../src/backup/peers/peer-log.ts';
 import { serveLog } from '../../../../src/backup/peers/serve-log.ts';
 import type { LogSource } from '../../../../src/backup/pieces/log-source.ts';
-import type { PieceSummary } from '../../../../src/formats/log-piece.ts';
-import { PIECE_PART_BYTES } from '../../../../src/formats/log-transfer.ts';
-import { PEER_METHODS } from '../../../../src/formats/peer-methods.ts';
+import type { PieceSummary } from '../../../../src/formats/log/log-piece.ts';
+import { PIECE_PART_BYTES } from '../../../../src/formats/log/log-transfer.ts';
+import { PEER_METHODS } from '../../../../src/formats/methods/peer-methods.ts';
 import type { CallAgent } from '../../../../src/mesh/call-agent.ts';
 
 const { signal } = new AbortController();

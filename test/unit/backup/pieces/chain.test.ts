@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { coveredTimes } from '../../../../src/backup/pieces/coverage.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import { readChain } from '../../../../src/backup/pieces/read-chain.ts';
-import { collect } from '../../../../src/base/batches.ts';
+import { collect } from '../../../../src/base/tasks/batches.ts';
 import { sampleEntry, samplePiece } from '../../../support/log/sample-pieces.ts';
 
 async function read(pieces: Piece[], afterIndex: number, lastIndex: number) {

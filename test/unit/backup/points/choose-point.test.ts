@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
-import { windowFor } from '../../../../src/backup/offsite/stored-window.ts';
+import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
+import { chooseHistory } from '../../../../src/backup/histories/choose-history.ts';
+import { mapHistories } from '../../../../src/backup/histories/map-histories.ts';
+import { windowFor } from '../../../../src/backup/offsite/stored-log/stored-window.ts';
 import {
   chooseBase,
   chooseNewest,
@@ -7,13 +10,10 @@ import {
   chooseTime,
   type PointSources,
 } from '../../../../src/backup/points/choose-point.ts';
-import { asAgentError, type AgentError } from '../../../../src/base/agent-error.ts';
-import type { Generation } from '../../../../src/formats/generation.ts';
-import type { PieceSummary } from '../../../../src/formats/log-piece.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
-import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
-import { chooseHistory } from '../../../../src/backup/histories/choose-history.ts';
-import { mapHistories } from '../../../../src/backup/histories/map-histories.ts';
+import { asAgentError, type AgentError } from '../../../../src/base/errors/agent-error.ts';
+import type { Generation } from '../../../../src/formats/cluster/generation.ts';
+import type { PieceSummary } from '../../../../src/formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const [OLD, NEW] = ['00000000000000aa', '00000000000000bb'];

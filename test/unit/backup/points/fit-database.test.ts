@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { requireFittingRevision } from '../../../../src/backup/points/fit-database.ts';
-import { bytesField } from '../../../../src/etcd/wal/encode-protobuf.ts';
+import { bytesField } from '../../../../src/etcd/wal/requests/encode-protobuf.ts';
 
 const KEY = bytesField(1, Buffer.from('key'));
 const [PUT, DELETE] = [bytesField(4, KEY), bytesField(5, KEY)];

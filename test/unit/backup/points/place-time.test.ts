@@ -1,14 +1,14 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import type { BlockNote } from '../../../../src/formats/log-piece.ts';
 import { ClockSteps } from '../../../../src/backup/archive/clock-steps.ts';
 import { encodeBlock, linkAfter, linkIn } from '../../../../src/backup/pieces/log-block.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import { encodeHeader, extendedBy, type PieceExtent } from '../../../../src/backup/pieces/piece-file.ts';
 import { readChain } from '../../../../src/backup/pieces/read-chain.ts';
 import { placeTime, type Clocks } from '../../../../src/backup/points/place-time.ts';
-import { collect } from '../../../../src/base/batches.ts';
-import { systemClock } from '../../../../src/base/clock.ts';
+import { collect } from '../../../../src/base/tasks/batches.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
+import type { BlockNote } from '../../../../src/formats/log/log-piece.ts';
 import { CLUSTER_ID, sampleEntry } from '../../../support/log/sample-pieces.ts';
 
 const { signal } = new AbortController();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { planProof } from '../../../../src/backup/points/plan-proof.ts';
-import type { PieceSummary } from '../../../../src/formats/log-piece.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
+import type { PieceSummary } from '../../../../src/formats/log/log-piece.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const MINUTE_MS = 60_000;

@@ -3,7 +3,7 @@ import { longestWaitOf, startTicker } from '../../../../src/backup/schedule/cron
 import { nextDueMs, zoneOffsetOf } from '../../../../src/backup/schedule/due-times.ts';
 import { longestPauseMs } from '../../../../src/backup/schedule/longest-pause.ts';
 import { validateCron } from '../../../../src/backup/schedule/validate-cron.ts';
-import { parseCron } from '../../../../src/base/cron-expression.ts';
+import { parseCron } from '../../../../src/base/time/cron-expression.ts';
 import { silentLog } from '../../../support/silent-log.ts';
 
 const MINUTE_MS = 60_000;

@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { AgentError } from '../../../../src/base/agent-error.ts';
-import type { ScheduleRecord } from '../../../../src/formats/schedule-record.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
+import type { ScheduleRecord } from '../../../../src/formats/snapshot/schedule-record.ts';
 import { advance, openScheduleLab, until, type ScheduleLab } from '../../../support/schedule-lab.ts';
 
 const MINUTE = 60_000;

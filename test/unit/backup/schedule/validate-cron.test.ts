@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { validateCron } from '../../../../src/backup/schedule/validate-cron.ts';
-import { parseCron } from '../../../../src/base/cron-expression.ts';
+import { parseCron } from '../../../../src/base/time/cron-expression.ts';
 
 function cronProblem(expression: string): string | undefined {
   const times = parseCron(expression);

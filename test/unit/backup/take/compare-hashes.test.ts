@@ -7,7 +7,7 @@ import {
   hashOfSnapshot,
   type Comparison,
 } from '../../../../src/backup/take/compare-hashes.ts';
-import type { MemberList } from '../../../../src/etcd/client/cluster.ts';
+import type { MemberList } from '../../../../src/etcd/client/grpc-calls/cluster.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 function compared(hashes: Record<string, number>, changes: Partial<Comparison> = {}): Comparison {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { chooseRepair } from '../../../../src/cli/setup/next-command.ts';
-import type { ClusterStatus } from '../../../../src/formats/cluster-status.ts';
-import type { Proposal } from '../../../../src/formats/restore-plan.ts';
+import type { Proposal } from '../../../../src/formats/recovery/plan.ts';
+import type { ClusterStatus } from '../../../../src/formats/status/cluster-status.ts';
 
 const proposal = (action: Proposal['action'], command: string, ...hosts: string[]): Proposal => ({
   action,

@@ -9,8 +9,8 @@ import {
   type ConfigOptions,
 } from '../../../../src/cli/setup/choose-config.ts';
 import { readBucketCredentials, takeOffsiteSettings } from '../../../../src/cli/setup/offsite-settings.ts';
-import { parseConfig } from '../../../../src/host/config/load-config.ts';
-import { readPortableOffsite } from '../../../../src/host/config/portable-offsite.ts';
+import { parseConfig } from '../../../../src/host/config/load/load-config.ts';
+import { readPortableOffsite } from '../../../../src/host/config/offsite/portable-offsite.ts';
 import { createIdentity } from '../../../../src/host/identity/create-identity.ts';
 import { identityFiles } from '../../../../src/host/identity/own-identity.ts';
 import { recoveryText } from '../../../../src/host/identity/recovery-file.ts';

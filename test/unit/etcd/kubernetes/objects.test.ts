@@ -8,7 +8,7 @@ import {
   readObject,
   type StoredObject,
 } from '../../../../src/etcd/kubernetes/stored-object.ts';
-import { bytesField } from '../../../../src/etcd/wal/encode-protobuf.ts';
+import { bytesField } from '../../../../src/etcd/wal/requests/encode-protobuf.ts';
 import { jsonObject, OBJECTS, recordedValue } from '../../../support/kubernetes/recorded-objects.ts';
 
 function objectIn(value: Buffer): StoredObject {

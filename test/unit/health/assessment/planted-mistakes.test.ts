@@ -14,67 +14,77 @@ const MOST_CLUSTERS = 10_000;
 const MISTAKES: readonly (readonly [mistake: string, file: string, from: string, to: string])[] = [
   [
     'takes an unknown quorum for a lost one',
-    'assess-quorum.ts',
+    'quorum/assess-quorum.ts',
     "quorumOfMember(host.etcd) === 'no'",
     "quorumOfMember(host.etcd) !== 'yes'",
   ],
   [
     'takes a host with a wrong configuration for a stopped one',
-    'assess-quorum.ts',
+    'quorum/assess-quorum.ts',
     "host.found !== 'running' && host.problems.length === 0",
     "host.found !== 'running'",
   ],
-  ['ignores members without an agent', 'assess-quorum.ts', 'else doubts.push(doubt);', 'else void doubt;'],
+  [
+    'ignores members without an agent',
+    'quorum/assess-quorum.ts',
+    'else doubts.push(doubt);',
+    'else void doubt;',
+  ],
   [
     'needs doubts about a majority, although the member list can be old',
-    'assess-quorum.ts',
+    'quorum/assess-quorum.ts',
     'Math.ceil(voters.length / 2)',
     'Math.floor(voters.length / 2) + 1',
   ],
   [
     'takes the cluster of most hosts for the current one',
-    'current-cluster.ts',
+    'members/current-cluster.ts',
     'replaced?.newest.clusterId ?? id',
     'id',
   ],
   [
     'expects all committed writes in the log of a member that lagged',
-    'newest-data.ts',
+    'loss/newest-data.ts',
     'Math.ceil(voters / 2) - (voters - found)',
     'voters',
   ],
   [
     'expects a replaced entry in the newest log',
-    'assess-loss.ts',
+    'loss/assess-loss.ts',
     'const isReplaced = isLogReplaced(snapshot, clusterId, newest)',
     'const isReplaced = false',
   ],
-  ['takes the empty log of a wiped member for a witness', 'member-logs.ts', 'isBlank(log) ||', ''],
-  ['knows a member only by the text of its URL', 'member-homes.ts', ' ?? hosts.find(isNamed)', ''],
-  ['counts writes that were never committed as lost', 'assess-loss.ts', 'newest.atLeast', 'newest.revision'],
-  ['trusts an old copy of a disk', 'newest-data.ts', 'withoutCopies(all, known)', 'all'],
+  ['takes the empty log of a wiped member for a witness', 'members/member-logs.ts', 'isBlank(log) ||', ''],
+  ['knows a member only by the text of its URL', 'members/member-homes.ts', ' ?? hosts.find(isNamed)', ''],
+  [
+    'counts writes that were never committed as lost',
+    'loss/assess-loss.ts',
+    'newest.atLeast',
+    'newest.revision',
+  ],
+  ['trusts an old copy of a disk', 'loss/newest-data.ts', 'withoutCopies(all, known)', 'all'],
   [
     'ignores the index of the newest entry',
-    'member-logs.ts',
+    'members/member-logs.ts',
     'a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm',
     'a.lastTerm > b.lastTerm',
   ],
   [
     'takes the longest log for the newest one',
-    'member-logs.ts',
+    'members/member-logs.ts',
     'a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm',
     'a.lastIndex > b.lastIndex',
   ],
-  ['compares revisions of different histories', 'assess-loss.ts', "relation === 'discarded'", 'false'],
+  ['compares revisions of different histories', 'loss/assess-loss.ts', "relation === 'discarded'", 'false'],
   [
     'recommends a rejoin for a host that it could not ask',
-    '../advice/recommend-actions.ts',
+    '../advice/actions/recommend-actions.ts',
     'problems.length > 0 || !(isAsked || runsLearner(host))',
     'problems.length > 0',
   ],
   [
     'restores without saving newer data first',
-    '../advice/recommend-actions.ts',
+    '../advice/actions/recommend-actions.ts',
     '...saveFirst(evidence, assessment, plan), ',
     '',
   ],
@@ -100,7 +110,7 @@ test.each(MISTAKES)('finds an assessment that %s', { timeout: 60_000 }, async (_
   await writeFile(path, source.replace(from, to));
 
   const modules = await Promise.all(
-    ['assess-cluster.ts', '../advice/recommend-actions.ts'].map(
+    ['assess-cluster.ts', '../advice/actions/recommend-actions.ts'].map(
       (name) => import(join(directory.path, ASSESSMENT, name)) as Promise<Partial<Assessor>>,
     ),
   );

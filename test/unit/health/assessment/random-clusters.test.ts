@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { recommendActions } from '../../../../src/health/advice/recommend-actions.ts';
+import { recommendActions } from '../../../../src/health/advice/actions/recommend-actions.ts';
 import { assessCluster, lossOf } from '../../../../src/health/assessment/assess-cluster.ts';
 import { falseStatements } from '../../../simulation/clusters/false-statements.ts';
 import { randomCluster } from '../../../simulation/clusters/random-cluster.ts';

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { describeLoss } from '../../../../src/cli/restore/plan-text.ts';
-import type { HostFacts } from '../../../../src/formats/host-facts.ts';
-import { MADE_FOR_POINT } from '../../../../src/formats/point-snapshot.ts';
-import { recommendActions } from '../../../../src/health/advice/recommend-actions.ts';
+import type { HostFacts } from '../../../../src/formats/recovery/host-facts.ts';
+import { MADE_FOR_POINT } from '../../../../src/formats/snapshot/point-snapshot.ts';
+import { recommendActions } from '../../../../src/health/advice/actions/recommend-actions.ts';
 import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
-import { mayFenceStray, witnessesAgainst } from '../../../../src/health/assessment/find-strays.ts';
-import { lossOfStoppedCluster } from '../../../../src/health/assessment/loss-of-stopped-cluster.ts';
-import { mayFenceRefilled } from '../../../../src/health/assessment/member-logs.ts';
+import { lossOfStoppedCluster } from '../../../../src/health/assessment/loss/loss-of-stopped-cluster.ts';
+import { mayFenceStray, witnessesAgainst } from '../../../../src/health/assessment/members/find-strays.ts';
+import { mayFenceRefilled } from '../../../../src/health/assessment/members/member-logs.ts';
 import { decidePlan } from '../../../../src/recovery/restore/plan/plan-restore.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 

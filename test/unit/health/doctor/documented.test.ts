@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { reportOf } from '../../../../src/formats/doctor-report.ts';
+import { reportOf } from '../../../../src/formats/status/doctor-report.ts';
 import { CHECK_IDS, ok, skipped, warn, worstOf } from '../../../../src/health/doctor/checks/check.ts';
 
 test('docs/cli.md lists all checks in display order', async () => {

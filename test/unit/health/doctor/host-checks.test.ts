@@ -1,5 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { explainStoppedEtcd, stoppedEtcdText } from '../../../../src/health/advice/explain-stopped-etcd.ts';
+import {
+  explainStoppedEtcd,
+  stoppedEtcdText,
+} from '../../../../src/health/advice/stopped-etcd/explain-stopped-etcd.ts';
 import { checkConfig, checkSocketGroup, checkState } from '../../../../src/health/doctor/checks/agent.ts';
 import { checkDirectory } from '../../../../src/health/doctor/checks/data.ts';
 import { checkMember, runningProcess, stoppedProcess } from '../../../../src/health/doctor/checks/member.ts';
@@ -10,8 +13,7 @@ import {
   checkSchedule,
 } from '../../../../src/health/doctor/checks/snapshots.ts';
 import { checkHold, checkVisibility } from '../../../../src/health/doctor/checks/supervisor.ts';
-import { mountOf } from '../../../../src/health/doctor/mount-of.ts';
-import type { DirectoryFacts } from '../../../../src/health/doctor/probe-directory.ts';
+import { mountOf, type DirectoryFacts } from '../../../../src/health/doctor/probe-directory.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
 
 const NOW = Date.parse('2026-11-23T12:00:00Z');

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { checkOffsiteSettings } from '../../../../src/health/doctor/checks/offsite-settings.ts';
 import type { SettingsFacts } from '../../../../src/health/doctor/context.ts';
-import { offsiteHashes } from '../../../../src/host/config/compare-offsite.ts';
-import { parseOffsite } from '../../../../src/host/config/offsite-text.ts';
+import { offsiteHashes } from '../../../../src/host/config/offsite/compare-offsite.ts';
+import { parseOffsite } from '../../../../src/host/config/offsite/offsite-text.ts';
 
 function host(agent: string, s3?: object, others: object = {}): SettingsFacts['own'] {
   const section =

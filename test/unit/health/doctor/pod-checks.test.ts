@@ -7,7 +7,7 @@ import {
   checkUpgradeCopies,
 } from '../../../../src/health/doctor/checks/pod.ts';
 import { checkSettings } from '../../../../src/health/doctor/checks/settings.ts';
-import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
+import { settingsOf } from '../../../../src/host/discovery/launch/etcd-settings.ts';
 
 const manifest = '/pods/etcd.yaml';
 

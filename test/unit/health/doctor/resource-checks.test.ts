@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { clockOffset } from '../../../../src/health/assessment/clock-offset.ts';
+import { clockOffset } from '../../../../src/health/assessment/members/clock-offset.ts';
 import { checkBinary } from '../../../../src/health/doctor/checks/binary.ts';
 import { checkCertificate, type CertificateFacts } from '../../../../src/health/doctor/checks/certificate.ts';
 import { checkV2Keys } from '../../../../src/health/doctor/checks/database.ts';
 import { checkClock } from '../../../../src/health/doctor/checks/peers.ts';
 import { checkSettings } from '../../../../src/health/doctor/checks/settings.ts';
 import { checkRetention, checkSpace, type SpaceFacts } from '../../../../src/health/doctor/checks/space.ts';
-import { settingsOf } from '../../../../src/host/discovery/etcd-settings.ts';
-import { commandForBoot } from '../../../../src/host/discovery/start-at-boot.ts';
+import { settingsOf } from '../../../../src/host/discovery/launch/etcd-settings.ts';
+import { commandForBoot } from '../../../../src/host/discovery/systemd/start-at-boot.ts';
 
 const NOW = Date.parse('2026-11-23T12:00:00Z');
 const DAY = 86_400_000;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Generation } from '../../../../src/formats/generation.ts';
+import type { Generation } from '../../../../src/formats/cluster/generation.ts';
 import {
   inHistoryOrder,
   lastOperationOf,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Generation } from '../../../../src/formats/generation.ts';
+import type { Generation } from '../../../../src/formats/cluster/generation.ts';
 import { clustersSince, historyStatus } from '../../../../src/health/history/history-status.ts';
 
 const [A, B, C, D] = ['a', 'b', 'c', 'd'].map((letter) => letter.repeat(16)) as [

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Generation } from '../../../../src/formats/generation.ts';
+import type { Generation } from '../../../../src/formats/cluster/generation.ts';
 import { mergeGenerations } from '../../../../src/health/history/merge-generations.ts';
 
 function generation(number: number, more: Partial<Generation> = {}): Generation {

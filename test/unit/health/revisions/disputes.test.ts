@@ -1,11 +1,15 @@
 import { expect, test } from 'vitest';
 import { markDisputed } from '../../../../src/backup/pieces/disputed-pieces.ts';
 import { readChain } from '../../../../src/backup/pieces/read-chain.ts';
-import { collect } from '../../../../src/base/batches.ts';
-import type { HostVitals } from '../../../../src/formats/host-vitals.ts';
-import type { MemberDispute } from '../../../../src/formats/member-agreement.ts';
-import { disputeOfMember, disputeOfSnapshot, disputesOf } from '../../../../src/formats/member-dispute.ts';
-import { findProblems } from '../../../../src/health/advice/find-problems.ts';
+import { collect } from '../../../../src/base/tasks/batches.ts';
+import type { MemberDispute } from '../../../../src/formats/cluster/member-agreement.ts';
+import {
+  disputeOfMember,
+  disputeOfSnapshot,
+  disputesOf,
+} from '../../../../src/formats/snapshot/member-dispute.ts';
+import type { HostVitals } from '../../../../src/formats/status/host-vitals.ts';
+import { findProblems } from '../../../../src/health/advice/problems/find-problems.ts';
 import { checkProblems } from '../../../../src/health/doctor/checks/problems.ts';
 import {
   areComparable,

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import type { AuditRecord } from '../../../../src/formats/audit-record.ts';
+import type { AuditRecord } from '../../../../src/formats/host/audit-record.ts';
 import { BEGINNING, auditLineOf, readLine, sealRecord } from '../../../../src/host/audit/audit-line.ts';
 import { ChainCheck } from '../../../../src/host/audit/chain-check.ts';
 

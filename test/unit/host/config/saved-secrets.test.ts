@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readLogin } from '../../../../src/etcd/client/read-login.ts';
+import { readLogin } from '../../../../src/etcd/client/connection/read-login.ts';
 import { keysOf, readSecret } from '../../../../src/mesh/link/shared-secret.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 

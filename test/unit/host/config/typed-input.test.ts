@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { parseEtcdConfigFile } from '../../../../src/host/config/etcd-config-file.ts';
-import { loadConfig, parseConfig } from '../../../../src/host/config/load-config.ts';
+import { loadConfig, parseConfig } from '../../../../src/host/config/load/load-config.ts';
+import { parseEtcdConfigFile } from '../../../../src/host/config/of-etcd/etcd-config-file.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
 const RECIPIENT = 'age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p';

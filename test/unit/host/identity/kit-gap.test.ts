@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { findKitGap, type PresentHost } from '../../../../src/host/config/find-kit-gap.ts';
-import { parseKit } from '../../../../src/host/config/parse-kit.ts';
+import { findKitGap, type PresentHost } from '../../../../src/host/config/offsite/find-kit-gap.ts';
+import { parseKit } from '../../../../src/host/config/offsite/parse-kit.ts';
 import { createIdentity } from '../../../../src/host/identity/create-identity.ts';
 import { identityFiles } from '../../../../src/host/identity/own-identity.ts';
 import { recoveryText } from '../../../../src/host/identity/recovery-file.ts';

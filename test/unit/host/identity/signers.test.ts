@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { signers, type Signers } from '../../../../src/formats/signers.ts';
+import { signers, type Signers } from '../../../../src/formats/agents/signers.ts';
 import { endOfTrust, mergeSigners, NO_SIGNERS, withDistrust } from '../../../../src/host/identity/signers.ts';
 
 const [EARLY, MIDDLE, LATE] = ['2026-01-01T00:00:00Z', '2026-02-01T00:00:00Z', '2026-03-01T00:00:00Z'];

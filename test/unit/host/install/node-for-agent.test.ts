@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { chooseNode, runningNode, type NodeFacts } from '../../../../src/host/install/node-for-agent.ts';
+import { chooseNode, runningNode, type NodeFacts } from '../../../../src/host/install/npm-package.ts';
 
 const SYSTEM: NodeFacts = {
   path: '/usr/bin/node',

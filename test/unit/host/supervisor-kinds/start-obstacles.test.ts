@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { containerFacts, type ContainerFacts } from '../../../../src/formats/container-inspect.ts';
-import { launchOnHost } from '../../../../src/host/discovery/launch-on-host.ts';
+import { containerFacts, type ContainerFacts } from '../../../../src/formats/host/container-inspect.ts';
+import { launchOnHost } from '../../../../src/host/discovery/launch/launch-on-host.ts';
 import { findScriptObstacle } from '../../../../src/host/supervisor-kinds/container/start-obstacles.ts';
 
 const SCRIPT = '/opt/bitnami/scripts/etcd/run.sh';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { FileVerification } from '../../../../src/backup/catalog/verifier.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
+import type { FileVerification } from '../../../../src/backup/catalog/verify/verifier.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
 import { problemsOf } from '../../../../src/recovery/keys/snapshot-problems.ts';
 
 const SHA256 = 'a'.repeat(64);

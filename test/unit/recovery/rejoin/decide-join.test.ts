@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { MemberFacts } from '../../../../src/formats/membership.ts';
+import type { MemberFacts } from '../../../../src/formats/recovery/membership.ts';
 import {
   decideJoin,
   type JoinCircumstances,

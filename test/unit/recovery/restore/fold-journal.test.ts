@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { JournalEntry } from '../../../../src/formats/restore-journal.ts';
-import type { Goal } from '../../../../src/formats/restore-messages.ts';
+import type { JournalEntry } from '../../../../src/formats/recovery/journal.ts';
+import type { Goal } from '../../../../src/formats/recovery/messages.ts';
 import {
   coordinatorEntries,
   participantEntries,
 } from '../../../../src/recovery/restore/journal/journal-entries.ts';
 import { foldJournal } from '../../../../src/recovery/restore/journal/replay-journal.ts';
-import { isWorking } from '../../../../src/recovery/restore/phases.ts';
+import { isWorking } from '../../../../src/recovery/restore/operation/phases.ts';
 import { goalFor, openCoordinator } from '../../../../src/recovery/restore/protocol/coordinator-state.ts';
 import { transitionCoordinator } from '../../../../src/recovery/restore/protocol/coordinator.ts';
 import {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { commandText, commandTexts } from '../../../../src/formats/next-command.ts';
-import type { ParticipantReport } from '../../../../src/formats/restore-messages.ts';
-import { commandsAfterRelease } from '../../../../src/health/advice/commands-after-restore.ts';
+import type { ParticipantReport } from '../../../../src/formats/recovery/messages.ts';
+import { commandText, commandTexts } from '../../../../src/formats/status/next-command.ts';
+import { commandsAfterRelease } from '../../../../src/health/advice/commands/commands-after-restore.ts';
 import {
   openCoordinator,
   openTakeover,

@@ -1,4 +1,4 @@
-import type { JournalEntry } from '../../../../src/formats/restore-journal.ts';
+import type { JournalEntry } from '../../../../src/formats/recovery/journal.ts';
 import { OPERATION, samplePlan } from '../../../support/control-samples.ts';
 
 const at = '2026-11-23T15:00:00.000Z';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { commandTexts } from '../../../../src/formats/next-command.ts';
-import type { ParticipantPhase, TakeoverOrder } from '../../../../src/formats/restore-journal.ts';
-import type { ParticipantReport } from '../../../../src/formats/restore-messages.ts';
+import type { ParticipantPhase, TakeoverOrder } from '../../../../src/formats/recovery/journal.ts';
+import type { ParticipantReport } from '../../../../src/formats/recovery/messages.ts';
+import { commandTexts } from '../../../../src/formats/status/next-command.ts';
 import {
   goalFor,
   openTakeover,

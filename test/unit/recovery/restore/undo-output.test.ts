@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { planText } from '../../../../src/cli/restore/plan-text.ts';
-import { commandTexts } from '../../../../src/formats/next-command.ts';
+import { commandTexts } from '../../../../src/formats/status/next-command.ts';
 import { hookEnvironment } from '../../../../src/recovery/restore/hooks/hook-environment.ts';
 import { nextCommands } from '../../../../src/recovery/restore/report/next-commands.ts';
 import { OperationAudit } from '../../../../src/recovery/restore/report/operation-audit.ts';

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
-import { AgentError } from '../../../../src/base/agent-error.ts';
-import type { WantedPoint } from '../../../../src/formats/point.ts';
-import type { SnapshotManifest } from '../../../../src/formats/snapshot-manifest.ts';
-import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
 import { snapshotRelation } from '../../../../src/backup/histories/ancestry.ts';
-import { fetchPointCommand } from '../../../../src/health/advice/commands.ts';
+import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
+import { AgentError } from '../../../../src/base/errors/agent-error.ts';
+import type { WantedPoint } from '../../../../src/formats/log/point.ts';
+import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
+import { fetchPointCommand } from '../../../../src/health/advice/commands/commands.ts';
+import { assessCluster } from '../../../../src/health/assessment/assess-cluster.ts';
 import {
   chooseReplay,
   chooseSource,

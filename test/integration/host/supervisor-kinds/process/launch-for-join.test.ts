@@ -1,7 +1,7 @@
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { Config } from '../../../../../src/host/config/config-schema.ts';
+import type { Config } from '../../../../../src/host/config/sections/config-schema.ts';
 import { configuredKind } from '../../../../../src/host/supervisor-kinds/configured-kind.ts';
 import { temporaryDirectory } from '../../../../support/temporary-directory.ts';
 

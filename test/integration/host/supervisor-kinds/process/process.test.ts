@@ -4,15 +4,15 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { execa } from 'execa';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../../../src/base/clock.ts';
+import { systemClock } from '../../../../../src/base/time/clock.ts';
 import { processesUsing } from '../../../../../src/host/procfs/open-files.ts';
-import type { Supervisor } from '../../../../../src/host/supervisor/supervisor.ts';
 import {
   openProcessSupervisor,
   type ProcessOptions,
 } from '../../../../../src/host/supervisor-kinds/process/process-supervisor.ts';
-import { silentLog } from '../../../../support/silent-log.ts';
+import type { Supervisor } from '../../../../../src/host/supervisor/supervisor.ts';
 import { etcdCommand, killAll, NEVER, processOptions } from '../../../../support/host/supervisor-fixtures.ts';
+import { silentLog } from '../../../../support/silent-log.ts';
 import { temporaryDirectory } from '../../../../support/temporary-directory.ts';
 
 const PATIENT = { timeout: 20_000, interval: 50 };

@@ -3,8 +3,8 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { checkRejoin } from '../../../../../src/health/doctor/checks/supervisor.ts';
-import { findEtcd, type DiscoveryOptions } from '../../../../../src/host/discovery/find-etcd.ts';
-import { launchOfUnit } from '../../../../../src/host/supervisor-kinds/systemd/launch-of-unit.ts';
+import { findEtcd, type DiscoveryOptions } from '../../../../../src/host/discovery/member/find-etcd.ts';
+import { launchOfUnit } from '../../../../../src/host/supervisor-kinds/systemd/systemd-kind.ts';
 import { joinLaunch } from '../../../../../src/recovery/rejoin/join-launch.ts';
 import { temporaryDirectory } from '../../../../support/temporary-directory.ts';
 

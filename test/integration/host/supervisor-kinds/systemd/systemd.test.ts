@@ -2,12 +2,11 @@ import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, test } from 'vitest';
-import { systemClock } from '../../../../../src/base/clock.ts';
+import { systemClock } from '../../../../../src/base/time/clock.ts';
+import { openSystemdSupervisor } from '../../../../../src/host/supervisor-kinds/systemd/systemd-supervisor.ts';
 import { StartPermit } from '../../../../../src/host/supervisor/start-permit.ts';
 import type { Supervisor } from '../../../../../src/host/supervisor/supervisor.ts';
-import { openSystemdSupervisor } from '../../../../../src/host/supervisor-kinds/systemd/systemd-supervisor.ts';
 import { StartMarks } from '../../../../../src/recovery/start-guard/start-marks.ts';
-import { silentLog } from '../../../../support/silent-log.ts';
 import {
   etcdCommand,
   installEtcd,
@@ -20,6 +19,7 @@ import {
   whyNoSystemdUser,
   type SystemdUser,
 } from '../../../../support/host/systemd-user.ts';
+import { silentLog } from '../../../../support/silent-log.ts';
 
 const WHY_NOT = whyNoSystemdUser();
 const PATIENT = { timeout: 20_000, interval: 50 };

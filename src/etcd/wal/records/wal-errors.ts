@@ -1,0 +1,13 @@
+import { AgentError, messageOf } from '../../../base/errors/agent-error.ts';
+
+/** Returns the error for invalid content at `offset` of a segment. */
+export function damagedWal(segmentPath: string, offset: number, found: string): AgentError {
+  return new AgentError('WAL_DAMAGED', `${segmentPath} is damaged at byte ${offset}: ${found}`, {
+    details: { path: segmentPath, offset },
+  });
+}
+
+/** Returns the error for a file or directory that the operating system cannot read. */
+export function unreadableWal(path: string, cause: unknown): AgentError {
+  return new AgentError('WAL_UNREADABLE', `cannot read ${path}: ${messageOf(cause)}`, { cause });
+}
