@@ -9,7 +9,7 @@ import type { HostVitals, MemberVitals } from '../../formats/status/host-vitals.
 import type { Config } from '../../host/config/sections/config-schema.ts';
 import { findKeptEtcdctl } from '../../host/discovery/pods/kept-program.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { isNearlyFull } from '../advice/problems/space-problems.ts';
+import { isNearlyFull } from '../advice/problems/quota-problems.ts';
 import type { MemberReading } from './read-member.ts';
 
 /** Where the vitals of a host come from. Only a running agent knows the optional ones. */

@@ -6,7 +6,7 @@ import { knowsOffsiteCopy } from '../../assessment/protection/writes-at-risk.ts'
 import { SAVE_COMMAND } from '../commands/commands.ts';
 import { findProblems, mostUrgentFirst } from './find-problems.ts';
 import type { KnownProblem, ReportingHost } from './problem-facts.ts';
-import { unknownQuota } from './space-problems.ts';
+import { unknownQuota } from './quota-problems.ts';
 
 /** Returns the problems of all hosts, and those that only the whole cluster shows. Pure. */
 export function findClusterProblems(

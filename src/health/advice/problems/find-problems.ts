@@ -12,7 +12,7 @@ import { logProblems } from './log-problems.ts';
 import { offsiteProblems } from './offsite-problems.ts';
 import { agentsOf, type KnownProblem, type ProblemFacts, type ReportingHost } from './problem-facts.ts';
 import { proofProblems } from './proof-problems.ts';
-import { spaceProblems, unknownQuotas } from './space-problems.ts';
+import { spaceProblems, unknownQuotas } from './quota-problems.ts';
 
 const OTHER_CLUSTER = { '--discard-current': true, '--allow-foreign': true };
 
