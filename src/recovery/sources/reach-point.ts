@@ -37,6 +37,10 @@ export interface PointRequest extends Wish, HistoryRequest {
   readonly view: () => Promise<StoreView>;
 }
 
+/** After the loss of all hosts, the new cluster is all that is left if the store has no copy. */
+const EMPTY_POINT =
+  'This point is empty: no client has written to its cluster. If you expected data, do not restore it. `lifeboat snapshot list --offsite` shows what the store has.';
+
 /**
  * Turns a point in time into a snapshot on some host. Uses the store if it can read it.
  *
@@ -67,6 +71,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       ...point.warnings,
       ...sentencesForNow(wanted, unread()),
       ...warningsAbout(manifest, all),
+      ...(manifest.revision <= 1 && task.store !== undefined ? [EMPTY_POINT] : []),
       ...survey.notes,
     ];
     const holders = isOnHost ? found.holders : [task.planner.coordinator];

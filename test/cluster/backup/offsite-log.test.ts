@@ -47,6 +47,10 @@ test.skipIf(skipped !== undefined)(
     const uploaderFor = async (host: LabHost): Promise<string | undefined> =>
       (await lab.ask(host, 'status', {})).log?.uploader;
 
+    await lab.json(lab.host(0), 'snapshot', 'save');
+    const empty = await lab.cli(lab.host(0), 'snapshot', 'fetch', '--at', 'now', '--skip-unreadable');
+    expect(empty.stdout + empty.stderr).toContain('This point is empty');
+
     await write(lab.host(0));
     await until('one uploader for all', async () => {
       const names = new Set(await Promise.all(lab.hosts.map(uploaderFor)));
