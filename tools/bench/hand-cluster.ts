@@ -182,12 +182,13 @@ export async function planHandCluster(
 /** Repeats a command of etcdctl. etcd refuses a change of members until all have been connected for 5 s. */
 async function untilAnswered({ clientUrl }: HandMember, ...words: string[]): Promise<string> {
   const options = ['--endpoints', clientUrl, '--command-timeout=1s', '--dial-timeout=1s'];
-  for (const endMs = performance.now() + 300_000; ; await sleep(50)) {
+  for (const endMs = performance.now() + 300_000; ;) {
     const { failed, stdout, stderr } = await execa(etcdBinary('etcdctl'), [...options, ...words], {
       reject: false,
     });
     if (!failed) return stdout;
     if (performance.now() > endMs) throw new Error(`etcdctl ${words.join(' ')}: ${stderr}`);
+    await sleep(50);
   }
 }
 

@@ -218,10 +218,11 @@ async function recover(lab: LabCluster): Promise<Recovered> {
 }
 
 async function untilProven(lab: LabCluster): Promise<void> {
-  for (; ; await sleep(2000)) {
+  for (;;) {
     const { outcome = 'passed', message } = (await lab.ask(lab.host(0), 'status', {})).proof ?? {};
     if (outcome === 'passed') return;
     if (outcome !== 'running') throw new Error(`the proof of the restore is ${outcome}: ${message ?? ''}`);
+    await sleep(2000);
   }
 }
 

@@ -27,10 +27,15 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
     ...(offsiteDataAt === undefined ? {} : { offsiteDataAt }),
     ...protectionOf(vitals),
     recovery: status.recovery,
-    proof: vitals.proof?.repair === undefined ? vitals.proof : undefined,
+    proof: proofWithoutRepair(vitals),
     activity: [...parts.activity.periods],
     vitals,
   };
+}
+
+/** A proof that needs a repair is a problem, and is shown as one. */
+function proofWithoutRepair({ proof }: HostVitals): HostSummary['proof'] {
+  return proof?.repair === undefined ? proof : undefined;
 }
 
 /** The uploader still remembers a copy that the check has found to be gone. */

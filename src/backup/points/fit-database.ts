@@ -55,9 +55,7 @@ export async function requireFittingRevision(
     restriction: Number(database.authEnabled) + database.alarms.length,
   };
   for await (const { entries } of runsAfterCheckpoint) {
-    for (const { request: bytes } of entries.filter((entry) => entry.index <= index))
-      if (bytes !== undefined)
-        counts[canChangeAuth(bytes) ? 'restriction' : writeKindOf({ bytes, sizeBytes: bytes.length })] += 1;
+    for (const { request } of entries.filter((entry) => entry.index <= index)) counts[kindOf(request)] += 1;
     if ((entries.at(-1)?.index ?? 0) >= index) break;
   }
   const atLeast = checkpoint.revision + (counts.restriction === 0 ? counts.put : 0);
@@ -68,4 +66,11 @@ export async function requireFittingRevision(
     'REPLAY_MISMATCH',
     `it has revision ${revision} after entry ${index}, but the log leads to ${recorded}`,
   );
+}
+
+function kindOf(
+  bytes: ReplayRun['entries'][number]['request'],
+): ReturnType<typeof writeKindOf> | 'restriction' {
+  if (bytes === undefined) return 'none';
+  return canChangeAuth(bytes) ? 'restriction' : writeKindOf({ bytes, sizeBytes: bytes.length });
 }

@@ -156,7 +156,7 @@ async function saveLogEnd(
   });
   if (end === undefined || end.index < appliedIndex)
     throw new AgentError('POINT_UNAVAILABLE', `the log of the member ends before its entry ${appliedIndex}`);
-  if (end.index < (joint?.index ?? 0))
+  if (joint !== undefined && end.index < joint.index)
     throw new AgentError('POINT_UNAVAILABLE', `its host finds no entry after ${end.index}`);
   return { end, etcdVersion: lastRun?.note?.etcdVersion };
 }

@@ -138,10 +138,7 @@ export class MemberAgreement implements SnapshotJudge {
         ? await this.#inheritedContradiction(taken, stored)
         : this.#contradictionIn(comparison, taken);
     const judged = withContradiction(taken, contradiction ?? this.#context.revisions?.contradictionOf(taken));
-    const manifest =
-      comparison !== LATE && comparison !== undefined && this.#confirms(comparison, taken)
-        ? withVerification(judged, { ...CONFIRMATION, at: comparison.at })
-        : judged;
+    const manifest = this.#withConfirmation(judged, taken, comparison);
     const storing = store(manifest);
     // In the same turn, so that nobody finds the snapshot before it is held back.
     if (comparison === LATE)
@@ -290,6 +287,16 @@ export class MemberAgreement implements SnapshotJudge {
     const contradiction = ofHashes ?? this.#context.revisions?.contradictionOf(manifest);
     if ((contradiction === undefined) === (contradictionOf(manifest) === undefined)) return;
     await this.#context.catalog.recordContradiction(manifest.id, contradiction);
+  }
+
+  #withConfirmation(
+    judged: SnapshotManifest,
+    taken: SnapshotManifest,
+    comparison: Comparison | typeof LATE | undefined,
+  ): SnapshotManifest {
+    return comparison !== LATE && comparison !== undefined && this.#confirms(comparison, taken)
+      ? withVerification(judged, { ...CONFIRMATION, at: comparison.at })
+      : judged;
   }
 
   #confirms(comparison: Comparison, taken: SnapshotManifest): boolean {

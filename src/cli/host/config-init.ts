@@ -20,8 +20,7 @@ import { readStoredMembers } from '../../host/discovery/member/stored-members.ts
 import { readControlPlaneNode } from '../../host/discovery/pods/control-plane-node.ts';
 import { identityFiles } from '../../host/identity/own-identity.ts';
 import { prefixOf } from '../../host/install/npm-package.ts';
-import { membersInContainers } from '../../host/supervisor-kinds/container/find-container.ts';
-import { findHostEtcd } from '../../host/supervisor-kinds/find-host-etcd.ts';
+import { findHostEtcd, membersInContainers } from '../../host/supervisor-kinds/find-host-etcd.ts';
 
 export interface ConfigInitInput extends Pick<
   DraftContext,

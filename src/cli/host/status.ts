@@ -389,7 +389,7 @@ function readinessFields(
   const restore = failed.length === 0 ? paint('green', 'ready') : notReady;
   return [
     ['restore', checks === undefined ? undefined : restore],
-    ...failed.map(({ check, message }) => [check, message?.split('\n')[0]] as const),
+    ...failed.map(({ check, message }) => [check, message.split('\n')[0]] as const),
     ['monitoring', monitoring === undefined ? undefined : monitoringText(monitoring, paint)],
   ];
 }

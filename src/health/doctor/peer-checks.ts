@@ -4,7 +4,7 @@ import { readPemFile } from '../../base/files/input-file.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
-import { membersInContainers } from '../../host/supervisor-kinds/container/find-container.ts';
+import { membersInContainers } from '../../host/supervisor-kinds/find-host-etcd.ts';
 import type { ClockSample } from '../assessment/members/clock-offset.ts';
 import { checkCertificate } from './checks/certificate.ts';
 import { fail, ok, skipped, warn, withSubject, type Check } from './checks/check.ts';

@@ -1,7 +1,9 @@
+import { listEtcds } from '../discovery/launch/etcd-processes.ts';
 import type { FoundEtcd } from '../discovery/launch/found-etcd.ts';
 import {
   findEtcd,
   fullUnitName,
+  runningEtcd,
   type DiscoveryOptions,
   type EtcdTarget,
 } from '../discovery/member/find-etcd.ts';
@@ -16,4 +18,17 @@ export async function findHostEtcd(target: EtcdTarget, options: DiscoveryOptions
   }
   const etcd = await etcdOfNamedContainer(target.container, options);
   return target.unit === undefined ? etcd : { ...etcd, unit: fullUnitName(target.unit) };
+}
+
+/** Returns the members that run in containers of this host. A peer URL does not show that. */
+export async function membersInContainers<Member extends { readonly peerUrls: readonly string[] }>(
+  members: readonly Member[],
+  options: DiscoveryOptions,
+): Promise<Member[]> {
+  const urls: string[] = [];
+  for (const pid of await listEtcds()) {
+    const found = await runningEtcd(pid, options).catch(() => undefined);
+    if (found?.contained === true) urls.push(...found.settings.peerUrls);
+  }
+  return members.filter(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
 }

@@ -38,9 +38,9 @@ export async function reachNewest(
   task: SourceTask,
   survey: ChosenSurvey,
   { snapshot: newest, hasAllWrites }: Extract<Source, { from: 'newest' }>,
-  { isDefault = false }: { readonly isDefault?: boolean | undefined } = {},
+  { isDefault }: { readonly isDefault?: boolean | undefined } = {},
 ): Promise<Found> {
-  const ofSurvivor = isDefault ? await reachSurvivor(task, survey, newest) : { warnings: [] };
+  const ofSurvivor = isDefault === true ? await reachSurvivor(task, survey, newest) : { warnings: [] };
   if ('manifest' in ofSurvivor && !isBehind(ofSurvivor, newest)) return { ...ofSurvivor, warnings: [] };
   const warnings = 'warnings' in ofSurvivor ? [...ofSurvivor.warnings] : [];
   const replaying = hasAllWrites ? undefined : replayPastDifference(task, survey, newest, warnings);

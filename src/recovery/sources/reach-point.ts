@@ -71,7 +71,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       ...point.warnings,
       ...sentencesForNow(wanted, unread()),
       ...warningsAbout(manifest, all),
-      ...(manifest.revision <= 1 && task.store !== undefined ? [EMPTY_POINT] : []),
+      ...warningsIfEmpty(task, manifest),
       ...survey.notes,
     ];
     const holders = isOnHost ? found.holders : [task.planner.coordinator];
@@ -264,6 +264,10 @@ async function reachRevision(
       signal,
     );
   });
+}
+
+function warningsIfEmpty({ store }: SourceTask, { revision }: SnapshotManifest): string[] {
+  return revision <= 1 && store !== undefined ? [EMPTY_POINT] : [];
 }
 
 function warningsAbout(manifest: SnapshotManifest, survey: PointSurvey): string[] {

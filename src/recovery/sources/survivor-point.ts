@@ -106,7 +106,7 @@ export async function storeOwnDatabase(
   const local = (await catalog.list()).find(
     (each) => canBeLatest(each) && compareHistories(each, base) !== 'other',
   );
-  const like = { ...base, id: local?.id ?? base.id, memberId: own.memberId, memberName: task.memberName };
+  const like = { ...base, id: (local ?? base).id, memberId: own.memberId, memberName: task.memberName };
   const files = memberPathsOf(directories);
   return await makeSurvivorSnapshot(points, { files, like, route, joint, bases, onProgress }, signal);
 }

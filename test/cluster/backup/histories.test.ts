@@ -5,7 +5,6 @@ import { expect, test } from 'vitest';
 import { isRestoredBase } from '../../../src/backup/catalog/ranking/base-index.ts';
 import { historyIdOf } from '../../../src/formats/cluster/history.ts';
 import type { WantedPoint } from '../../../src/formats/log/point.ts';
-import type { ControlResult } from '../../../src/formats/methods/control.ts';
 import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { forceLaggingMember } from '../forced-cluster.ts';
@@ -22,8 +21,6 @@ import {
   untilQuorumIsLost,
   type Scene,
 } from '../restore-scene.ts';
-
-type Plan = ControlResult<'restore.plan'>;
 
 async function whileDown({ lab, hosts }: Scene, change: (host: LabHost) => Promise<unknown>): Promise<void> {
   await Promise.all(hosts.map((host) => lab.stopAgent(host, 'SIGTERM')));

@@ -120,9 +120,7 @@ async function planAndWrite(
   const which = await snapshotFor(session, input.which, { signal: signals.planning });
   const wanted = { ...input, which, ...(input.beforeDeletion ? { findDeletion } : {}) };
   using snapshot = await openRestoreKeysSnapshot(session, wanted, signals.planning);
-  // A repair compares no revisions, so it needs no warning about them.
-  const lineage: Comparability =
-    input.insteadOf === undefined ? comparabilityOf(snapshot.origin, cluster) : { comparable: true };
+  const lineage = unlessRepair(input, comparabilityOf(snapshot.origin, cluster));
   const { endpoint } = config.etcd;
   const output = openRestoreKeysOutput(session, {
     input,
@@ -145,6 +143,11 @@ async function planAndWrite(
   if (report.revision !== undefined && report.remaining === 0)
     await plan.afterWrite?.(report.revision, signals.writing);
   return report;
+}
+
+/** A repair compares no revisions, so it needs no warning about them. */
+function unlessRepair({ insteadOf }: RestoreKeysTask['input'], found: Comparability): Comparability {
+  return insteadOf === undefined ? found : { comparable: true };
 }
 
 function openOtherSide(

@@ -146,9 +146,7 @@ export class Container {
       throw new Error(refusal);
     } catch (cause) {
       signal.throwIfAborted();
-      const advice = /network \S+ not found/.test(messageOf(cause))
-        ? 'Create the container again, for example with `compose up --no-start --force-recreate`'
-        : `See \`systemctl status ${engine}.socket ${engine}.service\``;
+      const advice = adviceFor(messageOf(cause), engine);
       throw new AgentError(
         'SUPERVISOR_FAILED',
         `${engine} at ${socketPath}, about ${this.title}: ${messageOf(cause)}. ${advice}`,
@@ -156,4 +154,10 @@ export class Container {
       );
     }
   }
+}
+
+function adviceFor(failure: string, engine: string): string {
+  return /network \S+ not found/.test(failure)
+    ? 'Create the container again, for example with `compose up --no-start --force-recreate`'
+    : `See \`systemctl status ${engine}.socket ${engine}.service\``;
 }

@@ -53,19 +53,6 @@ export async function etcdOfNamedContainer(name: string, options: DiscoveryOptio
   return await describe(await stoppedEtcd(inspected.facts), inspected, options);
 }
 
-/** Returns the members that run in containers of this host. A peer URL does not show that. */
-export async function membersInContainers<Member extends { readonly peerUrls: readonly string[] }>(
-  members: readonly Member[],
-  options: DiscoveryOptions,
-): Promise<Member[]> {
-  const urls: string[] = [];
-  for (const pid of await listEtcds()) {
-    const found = await runningEtcd(pid, options).catch(() => undefined);
-    if (found?.contained === true) urls.push(...found.settings.peerUrls);
-  }
-  return members.filter(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
-}
-
 /** Uses the engine's program, because Podman has no socket until the agent's unit asks for it. */
 async function inspect(
   engine: Engine,
