@@ -135,7 +135,9 @@ function guessHomes(
 ): (readonly [File, string | undefined])[] {
   return splitAtBeginnings(files, candidates).flatMap((between, at) => {
     const fits = (each: Named): boolean =>
-      canBeOne(between, each.files) && !(at === 0 && followsFork(each, knownIds));
+      canBeOne(between, each.files) &&
+      !lacksEndOf(between, each) &&
+      !(at === 0 && followsFork(each, knownIds));
     const origin = candidates.slice(0, Math.max(1, at)).findLast(fits)?.origin;
     return between.map((file) => [file, origin] as const);
   });
@@ -176,6 +178,13 @@ function splitAtBeginnings(files: readonly File[], histories: readonly Named[]):
     parts[histories.findLastIndex(({ beginMs }) => beginMs <= endMs) + 1]?.push(file);
   }
   return parts;
+}
+
+/** A machine that was put back gives its older files the made-up origin, so they do not date the fork. */
+function lacksEndOf(lost: readonly File[], { origin, files }: Named): boolean {
+  const revisionOf = (some: readonly File[]): number => highestOf(some, highestRevisionIn);
+  const isLater = highestOf(files, timeOf) > highestOf(lost, timeOf);
+  return hasMadeUpOrigin({ origin }) && isLater && revisionOf(files) < revisionOf(lost);
 }
 
 /** An agent makes up an origin only after a fork. The new history can soon have higher revisions. */

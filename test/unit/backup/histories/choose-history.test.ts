@@ -1,12 +1,14 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { newestFirst } from '../../../../src/backup/catalog/ranking/ranking.ts';
+import { chainsOf } from '../../../../src/backup/histories/group-files.ts';
 import { latestOnHost } from '../../../../src/backup/histories/latest-on-host.ts';
 import { recordsOfHost } from '../../../../src/backup/histories/map-histories.ts';
 import { findLatestCopy, storeFactsOf } from '../../../../src/backup/offsite/stored-copies/choose-copy.ts';
 import type { Piece } from '../../../../src/backup/pieces/log-source.ts';
 import { asAgentError } from '../../../../src/base/errors/agent-error.ts';
 import type { LineageRecord } from '../../../../src/formats/cluster/generation.ts';
+import { MADE_UP_ORIGIN } from '../../../../src/formats/cluster/history.ts';
 import type { WantedPoint } from '../../../../src/formats/log/point.ts';
 import type { ClaimFile } from '../../../../src/formats/offsite/store-claim.ts';
 import type { SnapshotManifest } from '../../../../src/formats/snapshot/snapshot-manifest.ts';
@@ -257,6 +259,21 @@ test('disks of an old cluster that were put back stay another history when they 
   expect(() =>
     answer(world, surveyOf(world, newHosts(world, undefined)), { by: 'revision', revision }),
   ).toThrow('nobody has chosen one');
+});
+
+test('a machine that was put back does not get the writes that it lost', () => {
+  const {
+    snapshots: [base = sampleManifest()],
+    storedPieces,
+  } = played('0.4.0', true, ['run']);
+  const named = { ...base, history: { ...base.history, origin: MADE_UP_ORIGIN + '1'.repeat(48) } };
+  const soon = new Date((storedPieces.at(-1)?.lastMs ?? 0) + 1000).toISOString();
+  const snapshots = [base, named, { ...named, id: 'after', takenAt: soon }];
+  const chains = chainsOf({ snapshots, pieces: storedPieces });
+  expect(chains.map(({ origin, pieces }) => [origin, pieces.length])).toEqual([
+    [undefined, 2],
+    [named.history.origin, 0],
+  ]);
 });
 
 test('a note names a second cluster, and an undo as its possible cause', () => {
