@@ -180,14 +180,20 @@ function splitAtBeginnings(files: readonly File[], histories: readonly Named[]):
   return parts;
 }
 
-/** A machine that was put back gives its older files the made-up origin, so they do not date the fork. */
+/**
+ * Whether a history with a made-up origin has later files, but a lower revision. Its first file can
+ * be older than the fork, because an agent also gives that origin to the snapshots that it has.
+ */
 function lacksEndOf(lost: readonly File[], { origin, files }: Named): boolean {
   const revisionOf = (some: readonly File[]): number => highestOf(some, highestRevisionIn);
   const isLater = highestOf(files, timeOf) > highestOf(lost, timeOf);
   return hasMadeUpOrigin({ origin }) && isLater && revisionOf(files) < revisionOf(lost);
 }
 
-/** An agent makes up an origin only after a fork. The new history can soon have higher revisions. */
+/**
+ * Whether a history is known to replace another one: its origin is made up, or an operator accepted
+ * it. Revisions do not show this, because the new history can soon have higher ones.
+ */
 function followsFork({ origin, files }: Named, knownIds: ReadonlySet<string>): boolean {
   return (
     hasMadeUpOrigin({ origin }) || files.some((file) => 'takenAt' in file && givesUpUnnamed(file, knownIds))
