@@ -113,7 +113,9 @@ function findHomes(
     else left.push(file);
   }
   const begun = ended.length === 0 ? [] : present;
-  const candidates = namedHistoriesOf(files, homes, begun).filter(
+  // Without a record of its end, the history without an origin lasts as long as its pieces.
+  const lastedMs = nameless.length > 0 ? 0 : highestOf(left.filter(isPiece), timeOf);
+  const candidates = namedHistoriesOf(files, homes, { begun, lastedMs }).filter(
     ({ origin }) => !ended.some((record) => record.origin === origin),
   );
   for (const [file, origin] of guessHomes(left, candidates, knownIds)) homes.set(file, origin);
@@ -135,9 +137,7 @@ function guessHomes(
 ): (readonly [File, string | undefined])[] {
   return splitAtBeginnings(files, candidates).flatMap((between, at) => {
     const fits = (each: Named): boolean =>
-      canBeOne(between, each.files) &&
-      !lacksEndOf(between, each) &&
-      !(at === 0 && followsFork(each, knownIds));
+      canBeOne(between, each.files) && !(at === 0 && followsFork(each, knownIds));
     const origin = candidates.slice(0, Math.max(1, at)).findLast(fits)?.origin;
     return between.map((file) => [file, origin] as const);
   });
@@ -149,21 +149,31 @@ interface Named {
   readonly files: readonly File[];
 }
 
-/** Returns the histories with an origin, the earliest first. */
+/**
+ * Returns the histories with an origin, the earliest first. At a fork, an agent also gives the made-up
+ * origin to its older files. So such a history begins with its first file after `lastedMs`.
+ */
 function namedHistoriesOf(
   files: readonly File[],
   homes: ReadonlyMap<File, string | undefined>,
-  withoutFiles: readonly ChainId[],
+  { begun, lastedMs }: { readonly begun: readonly ChainId[]; readonly lastedMs: number },
 ): Named[] {
-  const origins = new Set([...homes.values(), ...withoutFiles.map(({ origin }) => origin)]);
+  const origins = new Set([...homes.values(), ...begun.map(({ origin }) => origin)]);
   return [...origins]
     .filter((origin) => origin !== undefined)
     .map((origin) => {
       const own = files.filter((file) => homes.get(file) === origin);
-      const beginMs = own.reduce((first, file) => Math.min(first, beginOf(file)), Infinity);
+      const afterMs = hasMadeUpOrigin({ origin }) ? lastedMs : -Infinity;
+      const beginMs = own
+        .map(beginOf)
+        .reduce((first, atMs) => (atMs > afterMs ? Math.min(first, atMs) : first), Infinity);
       return { origin, beginMs: own.length === 0 ? 0 : beginMs, files: own };
     })
     .sort((a, b) => a.beginMs - b.beginMs || 0);
+}
+
+function isPiece(file: File): boolean {
+  return !('takenAt' in file);
 }
 
 function beginOf(file: File): number {
@@ -178,16 +188,6 @@ function splitAtBeginnings(files: readonly File[], histories: readonly Named[]):
     parts[histories.findLastIndex(({ beginMs }) => beginMs <= endMs) + 1]?.push(file);
   }
   return parts;
-}
-
-/**
- * Whether a history with a made-up origin has later files, but a lower revision. Its first file can
- * be older than the fork, because an agent also gives that origin to the snapshots that it has.
- */
-function lacksEndOf(lost: readonly File[], { origin, files }: Named): boolean {
-  const revisionOf = (some: readonly File[]): number => highestOf(some, highestRevisionIn);
-  const isLater = highestOf(files, timeOf) > highestOf(lost, timeOf);
-  return hasMadeUpOrigin({ origin }) && isLater && revisionOf(files) < revisionOf(lost);
 }
 
 /**

@@ -261,19 +261,33 @@ test('disks of an old cluster that were put back stay another history when they 
   ).toThrow('nobody has chosen one');
 });
 
-test('a machine that was put back does not get the writes that it lost', () => {
-  const {
-    snapshots: [base = sampleManifest()],
-    storedPieces,
-  } = played('0.4.0', true, ['run']);
-  const named = { ...base, history: { ...base.history, origin: MADE_UP_ORIGIN + '1'.repeat(48) } };
-  const soon = new Date((storedPieces.at(-1)?.lastMs ?? 0) + 1000).toISOString();
-  const snapshots = [base, named, { ...named, id: 'after', takenAt: soon }];
+test.for([
+  ['is still short of them', 0],
+  ['has passed their revision', 1000],
+] as const)('a machine that was put back does not get the writes that it lost, if it %s', ([, writes]) => {
+  const { snapshots: stored, storedPieces } = played('0.4.0', true, ['run']);
+  const [base = sampleManifest()] = stored;
+  const { revision, history: { index = 0 } = {} } = base;
+  const origin = MADE_UP_ORIGIN + '1'.repeat(48);
+  const named = { ...base, history: { origin, index } };
+  const later = (id: string, seconds: number, history: object): SnapshotManifest => ({
+    ...base,
+    id,
+    takenAt: new Date((storedPieces.at(-1)?.lastMs ?? 0) + 1000 * seconds).toISOString(),
+    revision: revision + writes,
+    history: { ...history, index: index + writes },
+  });
+  // A member that has just joined again does not know the made-up origin yet.
+  const snapshots = [...stored, named, later('after', 1, { origin }), later('rejoined', 2, {})];
   const chains = chainsOf({ snapshots, pieces: storedPieces });
-  expect(chains.map(({ origin, pieces }) => [origin, pieces.length])).toEqual([
-    [undefined, 2],
-    [named.history.origin, 0],
-  ]);
+  expect(chains.find((each) => each.origin === origin)).toMatchObject({
+    snapshots: [{ id: base.id }, { id: 'after' }, { id: 'rejoined' }],
+    pieces: [],
+  });
+  expect(chains.find((each) => each.origin === undefined)).toMatchObject({
+    snapshots: stored,
+    pieces: storedPieces,
+  });
 });
 
 test('a note names a second cluster, and an undo as its possible cause', () => {
