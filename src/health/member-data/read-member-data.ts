@@ -13,6 +13,7 @@ import { readPositionOfData } from '../../etcd/wal/read/member-position.ts';
 import { readLogBeginning, type LogBeginning } from '../../etcd/wal/read/read-beginning.ts';
 import { followWal, type WalFacts } from '../../etcd/wal/read/read-wal.ts';
 import { readNewestConfiguration } from '../../etcd/wal/read/snapshot-files.ts';
+import { stampOfLog } from '../../etcd/wal/records/segments.ts';
 import { hasLog } from '../../etcd/wal/records/wal-entries.ts';
 import type { HostFacts } from '../../formats/recovery/host-facts.ts';
 import { isFoundedAlone, type ConfiguredMember } from './founded-alone.ts';
@@ -130,11 +131,21 @@ export function dataOfStoppedMember({ log, database, tail, members }: StoppedMem
   return dataOf({ log, tail, revision, database, members: members.map(toMemberId) });
 }
 
-async function readTail(
-  wal: string,
-  start: TailStart,
-  signal: AbortSignal,
-): Promise<Pick<StoppedMember, 'log' | 'tail'>> {
+type ReadTail = Pick<StoppedMember, 'log' | 'tail'>;
+
+let lastTail: { readonly key: string; readonly read: ReadTail } | undefined;
+
+/** A restore asks four times, and each read checks up to 64 MB. So an unchanged log is read once. */
+async function readTail(wal: string, start: TailStart, signal: AbortSignal): Promise<ReadTail> {
+  const stamp = await stampOfLog(wal);
+  const key = JSON.stringify([stamp, start]);
+  if (lastTail?.key === key) return lastTail.read;
+  const read = await followTail(wal, start, signal);
+  if (stamp !== undefined) lastTail = { key, read };
+  return read;
+}
+
+async function followTail(wal: string, start: TailStart, signal: AbortSignal): Promise<ReadTail> {
   const afterIndex = Math.min(start.appliedIndex, start.configuration?.index ?? 0);
   const open = (): LogTail => new LogTail(start);
   const { facts, follower: tail } = await followWal(wal, { afterIndex, open }, signal);

@@ -1,4 +1,4 @@
-import { readdir } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../../base/errors/agent-error.ts';
 import { SEGMENT_NAME } from './wal-entries.ts';
@@ -40,6 +40,25 @@ export async function listSegments(directory: string): Promise<Segment[]> {
   }
   refuseGaps(directory, segments);
   return segments;
+}
+
+/** Two writes within one tick of the file system's clock leave the same time. */
+const SETTLED_MS = 2000;
+
+/**
+ * Returns a text that changes with each write to a log. `undefined` if it cannot tell, because a
+ * segment has just changed or is gone.
+ *
+ * @throws {AgentError} The errors of `listSegments`.
+ */
+export async function stampOfLog(directory: string, nowMs = Date.now()): Promise<string | undefined> {
+  const stamps: string[] = [];
+  for (const { path } of await listSegments(directory)) {
+    const file = await stat(path).catch(() => undefined);
+    if (file === undefined || file.ctimeMs > nowMs - SETTLED_MS) return undefined;
+    stamps.push([path, file.ino, file.size, file.ctimeMs].join(' '));
+  }
+  return stamps.join('\n');
 }
 
 function parseSegmentName(directory: string, name: string): Segment | undefined {
