@@ -51,15 +51,22 @@ export function checkRestoreEnd({
   ];
 }
 
-export type StatedLoss = Pick<PlanMeasurement, 'lostRevisions' | 'lostAtMost' | 'lossUnknown'>;
+export type StatedLoss = Pick<
+  PlanMeasurement,
+  'lostRevisions' | 'lostAtMost' | 'lossUnknown' | 'completeUntil'
+>;
 
 /** @param source - Who stated the loss, for example `the plan`. */
 export function checkLossNumbers(
   source: string,
-  { lostRevisions = 0, lostAtMost = Infinity }: StatedLoss,
+  { lostRevisions = 0, lostAtMost = Infinity, completeUntil = '' }: StatedLoss,
   truth: TrueLoss,
 ): Violation[] {
   return found(2, [
+    [
+      (truth.firstMs ?? Infinity) < Date.parse(completeUntil),
+      `${source} says that nothing is lost before ${completeUntil}, but an earlier write is`,
+    ],
     [
       lostAtMost < truth.atLeast,
       `${source} says that at most ${lostAtMost} revisions are lost, but ${truth.atLeast} acknowledged ones are`,
@@ -86,8 +93,8 @@ export interface PlanOutcome {
 export function checkPlannedLoss(outcome: PlanOutcome): Violation[] {
   const { measured, text, truth, isAccessLost, hadQuorum, areAllLogsReadable } = outcome;
   const isBounded = measured.lostAtMost !== undefined;
-  const section = /^What will be lost\n((?: .*\n?)*)/m.exec(text)?.[1] ?? '';
-  const saysNothing = /^\s*Nothing\b/.test(section);
+  const section = /^loses +(.*\n(?: .*\n)*)/m.exec(text)?.[1] ?? '';
+  const saysNothing = section.startsWith('nothing:');
   const namesAccess = measured.warnings.some((warning) => /users|roles|authentication/i.test(warning));
   return [
     ...checkLossNumbers('the plan', measured, truth),

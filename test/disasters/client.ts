@@ -113,7 +113,7 @@ export class Client {
   async #record(write: Omit<Write, 'outcome'>, request: Promise<unknown>): Promise<Outcome> {
     try {
       await request;
-      this.ledger.record({ ...write, outcome: 'acknowledged' });
+      this.ledger.record({ ...write, outcome: 'acknowledged', atMs: Date.now() });
       this.lastOutcome = 'acknowledged';
     } catch (error) {
       // etcd can apply the write that exceeds the quota, and still return the error.

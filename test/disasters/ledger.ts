@@ -5,12 +5,16 @@ export interface Write {
   readonly id: number;
   /** `unknown`: the client got no answer, or an error that etcd can also return after the write. */
   readonly outcome: 'acknowledged' | 'unknown';
+  /** When the client got the answer. */
+  readonly atMs?: number;
 }
 
 /** The true number of lost revisions is in this range. */
 export interface TrueLoss {
   readonly atLeast: number;
   readonly atMost: number;
+  /** When the first lost write was acknowledged. */
+  readonly firstMs?: number | undefined;
 }
 
 /** What a client knows about the writes in the present cluster. Pure. */
@@ -45,10 +49,8 @@ export class Ledger {
       ({ kind, id }) => !present.some((one) => one.kind === kind && one.id === id),
     );
     this.#writes = present;
-    return {
-      atLeast: missing.filter(({ outcome }) => outcome === 'acknowledged').length,
-      atMost: missing.length,
-    };
+    const acknowledged = missing.filter(({ outcome }) => outcome === 'acknowledged');
+    return { atLeast: acknowledged.length, atMost: missing.length, firstMs: acknowledged[0]?.atMs };
   }
 
   #hasRemoval(id: number): boolean {

@@ -26,7 +26,9 @@ export async function restore(run: Run, planned: Planned): Promise<RestoreResult
   const phase = view?.phase ?? 'refused';
   const hasStopped = (await servingPids(site)) !== pids || isPastStop(view);
   const hasObstacle = site.hadTrouble || site.hostsWith('no-login').length > 0;
-  run.ends.push(`restore ${phase}`);
+  run.ends.push(
+    `restore ${phase}${plan.measured.completeUntil === undefined ? '' : ', with a time of the loss'}`,
+  );
   violations.push(...checkRestoreEnd({ discardsCurrent, tookWrites, hasStopped, phase, hasObstacle }));
   if (phase === 'rolled-back') return phase;
   if (view?.phase !== 'finished') return hasStopped ? 'broken' : 'unchanged';

@@ -5,7 +5,7 @@ import { sleepUnlessAborted } from '../../base/time/time-limit.ts';
 import type { Failure } from '../../formats/fields/identifiers.ts';
 import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
-import { describeProtection, withOperation } from '../../health/advice/summarize-cluster.ts';
+import { withNewerHosts, withOperation } from '../../health/advice/summarize-cluster.ts';
 import { isOver } from '../../health/assessment/overview/current-operation.ts';
 import type { Subscribe } from '../http/event-stream.ts';
 import type { Fingerprints } from '../status/cluster-status.ts';
@@ -92,7 +92,7 @@ export class ClusterWatch {
   /** Sends new revisions, losses and covered times until the state of a host changes. */
   async #untilChange(status: ClusterStatus, fingerprint: string, signal: AbortSignal): Promise<void> {
     const { clock, readFingerprints } = this.#options;
-    const untilMs = clock.now() + (status.doubt === undefined ? COMPLETE_INTERVAL_MS : DOUBT_INTERVAL_MS);
+    const untilMs = clock.now() + lifetimeMsOf(status);
     while (clock.now() < untilMs) {
       if (await this.#pause(signal)) {
         await this.#followOperation(status, signal);
@@ -102,9 +102,7 @@ export class ClusterWatch {
       const found = await readFingerprints(signal);
       if (found.fingerprint !== fingerprint) return;
       const hosts = status.hosts.map((host) => withNewest(host, found));
-      const nowMs = clock.now();
-      const at = new Date(nowMs).toISOString();
-      this.#send({ ...status, hosts, at, ...describeProtection(hosts, nowMs) }, signal);
+      this.#send(withNewerHosts(status, hosts, clock.now()), signal);
     }
   }
 
@@ -146,6 +144,12 @@ function withNewest(host: Host, { hosts }: Fingerprints): Host {
   const { revision, atRisk, covered } = hosts.find(({ agent }) => agent === host.agent) ?? {};
   // Only the complete read tells whose numbers count.
   return { ...host, revision, ...(host.atRisk && { atRisk, covered: covered ?? host.covered }) };
+}
+
+/** An awaited host needs advice after some time, which changes no fingerprint. */
+function lifetimeMsOf({ doubt, awaited }: ClusterStatus): number {
+  if (awaited !== undefined) return INTERVAL_MS;
+  return doubt === undefined ? COMPLETE_INTERVAL_MS : DOUBT_INTERVAL_MS;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { canBeLatest } from '../../backup/catalog/verify/grade.ts';
 import { repeat, type LoopTools } from '../../base/tasks/repeat.ts';
 import { withinTime } from '../../base/time/within-time.ts';
 import { withoutEnded, type HistoryClaim } from '../../formats/cluster/history.ts';
@@ -5,6 +6,7 @@ import type { AtRisk, LogStatus } from '../../formats/log/log-status.ts';
 import type { HostVitals } from '../../formats/status/host-vitals.ts';
 import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import { describeLog, type LogFacts } from '../../health/assessment/protection/describe-log.ts';
+import { storeUpdateOf } from '../../health/assessment/protection/store-update.ts';
 import {
   checkedRisk,
   writesAtRisk,
@@ -46,6 +48,8 @@ export class Protection {
   /** The last time at which nothing would have been lost. */
   #completeAtMs: number | undefined;
   #copyTakenAt = '';
+  /** See `UpdateFacts`. */
+  #updateSinceMs: number | undefined;
 
   constructor(parts: ProtectionParts, signal: AbortSignal) {
     this.#parts = parts;
@@ -60,7 +64,10 @@ export class Protection {
   }
 
   /** Returns the writes at risk and the log's status. */
-  async read({ reading, isLearner }: OwnMember): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>> {
+  async read({
+    reading,
+    isLearner,
+  }: OwnMember): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log' | 'storeUpdate'>> {
     const [stored, ofVoter] = await Promise.all([
       this.#readStored(),
       isLearner ? this.#askVoter() : undefined,
@@ -78,6 +85,7 @@ export class Protection {
     const log = this.#describe(stored, isServed(reading, ofVoter));
     return {
       backups,
+      storeUpdate: await this.#storeUpdate(reading),
       atRisk: { ...atRisk, limitSeconds: this.#limitSeconds() },
       // Some learners cannot take a base. The voting members have one for the same entries.
       log: isLearner && log !== undefined ? { ...log, lacksBase: undefined } : log,
@@ -96,9 +104,43 @@ export class Protection {
 
   /** Measures the risk if no log is stored. Else a write after idle hours would seem hours old. */
   async #watch(): Promise<void> {
-    if (this.#storedLog() !== undefined) return;
+    if (this.#storedLog() !== undefined) {
+      this.#updateSinceMs = undefined;
+      return;
+    }
     const timeout = AbortSignal.timeout(WATCH_INTERVAL_MS);
-    this.#measure(await readMember(this.#parts.etcd, timeout).catch(() => undefined));
+    const reading = await readMember(this.#parts.etcd, timeout).catch(() => undefined);
+    this.#measure(reading);
+    await this.#storeUpdate(reading);
+  }
+
+  async #storeUpdate(reading: MemberReading | undefined): Promise<HostVitals['storeUpdate']> {
+    const { clock, logUploads, offsite } = this.#parts;
+    const nowMs = clock.now();
+    const sinceMs = (await this.#awaitsStore(reading)) ? (this.#updateSinceMs ?? nowMs) : undefined;
+    this.#updateSinceMs = sinceMs;
+    const { problem, hasFailedBase = false } = logUploads?.state ?? {};
+    const hasFailed = hasFailedBase || (problem ?? offsite?.state.waiting) !== undefined;
+    return storeUpdateOf({ sinceMs, hasFailed, sizeBytes: reading?.status.dbSizeBytes ?? 0 }, nowMs);
+  }
+
+  /** Whether this agent will look at the store or upload a copy, without a command. */
+  async #awaitsStore(reading: MemberReading | undefined): Promise<boolean> {
+    const { offsite } = this.#parts;
+    const found = offsite?.context.findings.current;
+    if (offsite === undefined || found?.isReadOnly === true) return false;
+    if (serves(reading) && this.#uploadsLog()) return this.#storedLog() === undefined;
+    if (offsite.state.newest !== undefined) return false;
+    return found === undefined || (await this.#hasSnapshot());
+  }
+
+  #uploadsLog(): boolean {
+    const { logUploads } = this.#parts;
+    return logUploads !== undefined && logUploads.state.withheld === undefined;
+  }
+
+  async #hasSnapshot(): Promise<boolean> {
+    return (await this.#parts.catalog.list().catch(() => [])).some(canBeLatest);
   }
 
   #measure(reading: MemberReading | undefined): AtRisk {
@@ -106,7 +148,7 @@ export class Protection {
     const facts = this.#factsWith(reading);
     const { sinceMs = this.#completeAtMs, ...atRisk } = writesAtRisk(facts, this.#parts.clock.now());
     this.#completeAtMs = sinceMs;
-    return atRisk.what === 'writes' && this.#awaitsUploads() ? { what: 'unknown' } : atRisk;
+    return atRisk.what === 'writes' && this.#awaitsUploads(reading) ? { what: 'unknown' } : atRisk;
   }
 
   /** If the newest copy is an older one than before, the store no longer has what it had. */
@@ -135,15 +177,16 @@ export class Protection {
     return copy && withoutEnded([copy], this.#parts.histories.known?.ended ?? [])[0];
   }
 
-  /** Whether the uploader is still starting. The risk is unknown then, not the age of the copy. */
-  #awaitsUploads(): boolean {
+  /**
+   * Whether the uploader is still starting. The risk is unknown then, not the age of the copy. Without
+   * quorum, it never learns how far the store has the log.
+   */
+  #awaitsUploads(reading: MemberReading | undefined): boolean {
     const { clock, logUploads } = this.#parts;
     if (logUploads === undefined) return false;
     const { hasBase, problem, withheld } = logUploads.state;
-    return (
-      (hasBase ?? problem ?? withheld) === undefined &&
-      clock.now() - this.#startedAtMs < TAKE_OVER_SECONDS * 1000
-    );
+    const isNew = clock.now() - this.#startedAtMs < TAKE_OVER_SECONDS * 1000;
+    return (hasBase ?? problem ?? withheld) === undefined && (isNew || !serves(reading));
   }
 
   #storedLog(): RiskFacts['log'] {
@@ -195,11 +238,10 @@ export class Protection {
   }
 
   #limitSeconds(): number | undefined {
-    const { config, logUploads, offsite, schedule } = this.#parts;
+    const { config, offsite, schedule } = this.#parts;
     if (offsite === undefined || offsite.context.findings.current?.isReadOnly === true) return undefined;
     const { log } = config.snapshots;
-    if (log !== undefined && logUploads?.state.withheld === undefined)
-      return 3 * log.everySeconds + TAKE_OVER_SECONDS;
+    if (log !== undefined && this.#uploadsLog()) return 3 * log.everySeconds + TAKE_OVER_SECONDS;
     return offsite.staleAfterSeconds + (staleAfterSeconds(config, schedule) ?? 0);
   }
 }

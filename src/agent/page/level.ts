@@ -10,7 +10,7 @@ export const LEVEL_WORDS = {
   warning: 'Needs attention',
   down: 'Critical',
   unknown: 'Unknown',
-  busy: 'Restore is running',
+  busy: 'In progress',
 } as const satisfies Record<Level, string>;
 
 const WORKING: readonly string[] = ['leader', 'follower', 'learner'];
@@ -22,7 +22,8 @@ export function levelOf(status: ClusterStatus): Level {
   if (operation !== undefined && !isOver(operation)) return 'busy';
   if (isCritical(status)) return 'down';
   if (quorum === 'unknown') return 'unknown';
-  return isComplete(status) ? 'ok' : 'warning';
+  if (!isComplete(status)) return 'warning';
+  return status.inProgress === undefined ? 'ok' : 'busy';
 }
 
 function isCritical({ quorum, silent, hosts, problems = [] }: ClusterStatus): boolean {
@@ -38,6 +39,11 @@ function isComplete({ doubt, proposals, silent, hosts, problems = [] }: ClusterS
     hosts.every(({ member }) => WORKING.includes(member)) &&
     proposals.every(({ action }) => action === 'nothing')
   );
+}
+
+/** Returns the proposals without those for hosts that are expected back by themselves. */
+export function dueProposals({ proposals, awaited = [] }: ClusterStatus): ClusterStatus['proposals'] {
+  return proposals.filter(({ hosts }) => hosts.length === 0 || hosts.some((host) => !awaited.includes(host)));
 }
 
 /** Splits the problems into those before the next command and those after it. Without quorum, the data comes first. */

@@ -2,6 +2,7 @@ import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import type { ClusterStatus } from '../../formats/status/cluster-status.ts';
 import { parseCommand, splitNote } from '../../formats/status/next-command.ts';
 import { isOver } from '../../health/assessment/overview/current-operation.ts';
+import { dueProposals } from './level.ts';
 
 /** One thing that the operator can do now. */
 export interface NextStep {
@@ -18,10 +19,11 @@ export interface NextStep {
  * Returns what to do next, the recommended step first. During an operation, only its own commands count, because the state
  * of the members is temporary. While it makes progress, there is nothing to do.
  */
-export function nextSteps({ operation, proposals }: ClusterStatus): NextStep[] {
+export function nextSteps(status: ClusterStatus): NextStep[] {
+  const { operation } = status;
   if (operation !== undefined && !isOver(operation))
     return needsOperator(operation) ? stepsOf(operation) : [];
-  return proposals
+  return dueProposals(status)
     .filter(({ action }) => action !== 'nothing')
     .map(({ what, loss, command }) => ({
       what: sentence(what),

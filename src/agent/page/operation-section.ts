@@ -1,7 +1,7 @@
 import { formatRoughAge } from '../../base/text/age.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/text/units.ts';
 import type { OperationView } from '../../formats/recovery/operation-view.ts';
-import { lossText } from '../../health/assessment/loss/loss-text.ts';
+import { lossOfRestoreText } from '../../health/assessment/loss/loss-text.ts';
 import { isOver } from '../../health/assessment/overview/current-operation.ts';
 import type { CopiedCommand } from './copy-command.ts';
 import { element, icon } from './element.ts';
@@ -62,7 +62,7 @@ function progressFacts({ startedAt, stoppedAt, downtimeMs, ...view }: OperationV
     ['Running for', since(startedAt)],
     ['Downtime', downtimeMs === undefined ? untilNow : formatDuration(downtimeMs)],
     snapshotFact(view),
-    ['Will lose', lossText(view)],
+    ['Will lose', lossOfRestoreText(view)],
   ];
 }
 
@@ -74,7 +74,7 @@ function outcomeFacts(view: OperationView, nowMs: number): Fact[] {
     ['Downtime', downtimeMs === undefined ? undefined : formatDuration(downtimeMs)],
     ['API downtime', apiDowntimeMs === undefined ? undefined : formatDuration(apiDowntimeMs)],
     snapshotFact(view),
-    ['Lost', view.phase === 'finished' ? lossText(view) : 'nothing'],
+    ['Lost', view.phase === 'finished' ? lossOfRestoreText(view) : 'nothing'],
   ];
 }
 

@@ -29,7 +29,7 @@ export interface Monitor {
   /** As `EtcdClient.quotaBytes`. */
   quotaBytes(): Promise<number | undefined>;
   /** What the store lacks, and what the log covers. */
-  protection(own: OwnMember): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log'>>;
+  protection(own: OwnMember): Promise<Pick<HostVitals, 'atRisk' | 'backups' | 'log' | 'storeUpdate'>>;
   /** Stops the programs that a check has started. */
   close(): void;
 }

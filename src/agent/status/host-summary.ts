@@ -3,6 +3,7 @@ import type { CopyState } from '../../backup/offsite/copy-upload/keep-copy-new.t
 import type { AgentStatus } from '../../formats/methods/control.ts';
 import type { HostFingerprint, HostSummary } from '../../formats/status/cluster-status.ts';
 import type { HostVitals } from '../../formats/status/host-vitals.ts';
+import { RESTART_MS } from '../../health/advice/describe-work.ts';
 import { findOwnProblems } from '../../health/advice/problems/find-problems.ts';
 import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import { findOwnMember } from '../../health/survey/read-member.ts';
@@ -20,9 +21,11 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
   return {
     agent,
     member: fence?.state === 'superseded' ? 'fenced' : memberState(etcd),
+    underWay: underWayOf(parts, etcd),
     ...(etcd.revision === undefined ? {} : { revision: etcd.revision }),
     ...(newestVerifiedAt === undefined ? {} : { newestVerifiedAt }),
     ...(newestBootedAt === undefined ? {} : { newestBootedAt }),
+    testedAt: await lastTestedAt(parts),
     ...(undated.length === 0 ? {} : { undated }),
     ...(offsiteDataAt === undefined ? {} : { offsiteDataAt }),
     ...protectionOf(vitals),
@@ -31,6 +34,30 @@ export async function summarizeHost(parts: AgentParts, signal: AbortSignal): Pro
     activity: [...parts.activity.periods],
     vitals,
   };
+}
+
+/** When a status first found the member not serving, since it last served. */
+const unwellSinceMs = new WeakMap<AgentParts['etcd'], number>();
+
+function underWayOf(parts: AgentParts, etcd: AgentStatus['etcd']): HostSummary['underWay'] {
+  const nowMs = parts.clock.now();
+  const sinceMs = unwellSinceMs.get(parts.etcd) ?? nowMs;
+  const serves = quorumOfMember(etcd) === 'yes' || etcd.isLearner === true;
+  if (serves) unwellSinceMs.delete(parts.etcd);
+  else unwellSinceMs.set(parts.etcd, sinceMs);
+  if (parts.joins.isRunning) return 'joining';
+  const isStarting = !serves && ['starting', 'running'].includes(etcd.process);
+  return isStarting && Math.abs(nowMs - sinceMs) < RESTART_MS ? 'starting' : undefined;
+}
+
+/** Also counts the test restore before a restore, whose snapshot is from the cluster before. */
+async function lastTestedAt({ catalog }: AgentParts): Promise<string | undefined> {
+  const manifests = await catalog.list().catch(() => []);
+  const tests = manifests.flatMap(({ grade, verifications }) => (grade === 'booted' ? verifications : []));
+  return tests
+    .flatMap(({ grade, at }) => (grade === 'booted' ? [at] : []))
+    .sort()
+    .at(-1);
 }
 
 /** A proof that needs a repair is a problem, and is shown as one. */
@@ -69,7 +96,7 @@ export async function fingerprintHost(parts: AgentParts, signal: AbortSignal): P
     // The repair of an alarm goes on step by step. The other texts contain sizes and revisions, which always change.
     problems.map(({ id, found }) => (id.startsWith('alarm-') ? found : id)),
     [activity.periods, offsite?.state.dataAt ?? offsite?.state.newestAt],
-    [fence.view, operations.boundBy],
+    [fence.view, operations.boundBy, vitals.storeUpdate, vitals.proof?.outcome],
   ];
   return {
     agent: config.agent.name,

@@ -1,9 +1,9 @@
+import { formatTime } from '../../base/text/moment-text.ts';
 import { shownHash } from '../../base/text/shown-hash.ts';
 import { formatBytes, formatCount } from '../../base/text/units.ts';
 import { parseAuditEvent, type AuditEvent, type AuditRecord } from '../../formats/host/audit-record.ts';
 import type { TakeoverOrder } from '../../formats/recovery/journal.ts';
 import { lineWithText } from '../terminal/table.ts';
-import { formatTime } from '../terminal/times.ts';
 
 const EVENT_WIDTH = 'operation-decided'.length;
 

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { AgentError, messageOf, systemCodeOf } from '../../base/errors/agent-error.ts';
+import { formatTime } from '../../base/text/moment-text.ts';
 import { formatCount } from '../../base/text/units.ts';
 import { sha256Hex } from '../../formats/fields/identifiers.ts';
 import type { AuditRecord, AuditHead } from '../../formats/host/audit-record.ts';
@@ -14,7 +15,6 @@ import type { RunInSession, Session } from '../session.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { givenTimeMs } from '../terminal/option-values.ts';
 import { formatFields, indent } from '../terminal/table.ts';
-import { formatTime } from '../terminal/times.ts';
 import { writeLines } from '../terminal/write-lines.ts';
 import { auditLinesText, auditLineText } from './audit-text.ts';
 

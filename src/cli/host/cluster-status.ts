@@ -1,4 +1,4 @@
-import { levelOf, rankProblems } from '../../agent/page/level.ts';
+import { dueProposals, levelOf, rankProblems } from '../../agent/page/level.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/status/cluster-status.ts';
 import { BY_HAND_TEXT } from '../../health/advice/commands/commands.ts';
 import { proofText } from '../../health/advice/problems/proof-problems.ts';
@@ -13,37 +13,51 @@ const COLUMNS = [
   { header: 'HOST' },
   { header: 'MEMBER' },
   { header: 'REVISION', align: 'right' },
-  { header: 'VERIFIED' },
-  { header: 'BOOTED' },
+  { header: 'SNAPSHOT' },
+  { header: 'TEST RESTORE' },
   { header: 'OFF-SITE' },
-  { header: 'RELEASE' },
 ] as const;
 
 const COLOURS = { ok: 'green', warning: 'yellow', down: 'red', unknown: 'yellow', busy: 'yellow' } as const;
 
 /** Formats the state of the cluster: what works, what would be lost, each host, and the next command. */
-export function clusterStatusText(status: ClusterStatus, paint: Paint): string[] {
-  const rows = describeHosts(status, Date.parse(status.at)).map((host) => hostRow(host, paint));
+export function clusterStatusText(status: ClusterStatus, paint: Paint, isVerbose = false): string[] {
+  // Without quorum, the screen is for the way back.
+  const isCalm = isVerbose || status.quorum === 'yes';
   return [
     paint(COLOURS[levelOf(status)], status.headline),
     ...(status.doubt === undefined ? [] : [status.doubt]),
     status.offsite,
-    ...proofLines(status),
+    ...workLines(status),
     ...(status.restoresByHand === true ? [`Backups only, so ${BY_HAND_TEXT}.`] : []),
     '',
-    ...formatTable(COLUMNS, rows),
-    '',
-    dayText(status),
+    ...hostTable(status, paint, isVerbose),
+    ...(isVerbose ? status.silent.map(({ agent, message }) => `${agent}: ${message}`) : []),
+    ...(isCalm ? ['', dayText(status)] : []),
     ...adviceText(status, paint),
   ];
 }
 
-export function proofLines({
+/** Formats what the agents are doing, and how the comparison after a restore has ended. */
+export function workLines({
   hosts,
-}: {
+  inProgress = [],
+}: Pick<ClusterStatus, 'inProgress'> & {
   readonly hosts: readonly Pick<HostSummary, 'agent' | 'proof'>[];
 }): string[] {
-  return hosts.flatMap(({ agent, proof }) => (proof && proofText(agent, proof)) ?? []);
+  const ofProofs = hosts.flatMap(({ agent, proof }) => (proof && proofText(agent, proof)) ?? []);
+  return [...new Set([...inProgress, ...ofProofs])];
+}
+
+/** The releases matter only during an upgrade. */
+function hostTable(status: ClusterStatus, paint: Paint, isVerbose: boolean): string[] {
+  const hosts = describeHosts(status, Date.parse(status.at));
+  const releases = new Set([...status.hosts, ...status.silent].flatMap(({ release }) => release ?? []));
+  const columns = isVerbose || releases.size > 1 ? [...COLUMNS, { header: 'RELEASE' }] : COLUMNS;
+  return formatTable(
+    columns,
+    hosts.map((host) => hostRow(host, paint)),
+  );
 }
 
 function hostRow(
@@ -68,7 +82,7 @@ function dayText({ timeline, at }: ClusterStatus): string {
 /** Formats the problems and what to do next, for the end of `lifeboat status`. Starts with an empty line. */
 export function adviceText(status: ClusterStatus, paint: Paint): string[] {
   const { first, later } = rankProblems(status);
-  const proposals = status.proposals.filter(
+  const proposals = dueProposals(status).filter(
     ({ action, command }) => action !== 'nothing' || command !== undefined,
   );
   return [...problemLines(first, paint), ...nextText(proposals, paint), ...problemLines(later, paint)];
@@ -81,7 +95,7 @@ function nextText(proposals: ClusterStatus['proposals'], paint: Paint): string[]
     paint('bold', 'next'),
     ...indent(
       proposals.flatMap(({ what, loss, command }) => [
-        loss === 'nothing' ? what : `${what}. Loses ${loss}`,
+        `- ${loss === 'nothing' ? what : `${what}. Loses ${loss}`}`,
         ...(command === undefined ? [] : commandLines([command], paint, '  → ')),
       ]),
     ),

@@ -3,6 +3,7 @@ import { FUTURE_DATES_HINT, futureDatesText } from '../../backup/catalog/ranking
 import { unusableSnapshotsText } from '../../backup/catalog/storage/unusable-snapshots.ts';
 import { messageOf } from '../../base/errors/agent-error.ts';
 import { formatAge } from '../../base/text/age.ts';
+import { formatTime } from '../../base/text/moment-text.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/text/units.ts';
 import { noAnswerText } from '../../base/time/within-time.ts';
 import { memberDirOf } from '../../etcd/data-directory/paths.ts';
@@ -29,8 +30,8 @@ import { commandLines } from '../terminal/command-lines.ts';
 import { LiveBlock } from '../terminal/live-block.ts';
 import { progressLine } from '../terminal/progress-line.ts';
 import { formatFields, formatTable, indent, type Field } from '../terminal/table.ts';
-import { formatSnapshotAge, formatTime } from '../terminal/times.ts';
-import { adviceText, clusterStatusText, proofLines } from './cluster-status.ts';
+import { formatSnapshotAge } from '../terminal/times.ts';
+import { adviceText, clusterStatusText, workLines } from './cluster-status.ts';
 import { problemLines, problemTitle } from './problem-text.ts';
 
 const CLUSTER_TIMEOUT_MS = 5000;
@@ -55,7 +56,7 @@ export function addStatusCommand(program: Command, run: RunInSession): void {
 
 async function showCluster(session: Session): Promise<void> {
   const status = await session.call('cluster.status', {});
-  session.print(status, (_, paint) => clusterStatusText(status, paint));
+  session.print(status, (_, paint) => clusterStatusText(status, paint, session.isVerbose));
 }
 
 /** On a terminal, redraws the output in place. The last output stays. */
@@ -69,7 +70,7 @@ async function watchCluster(session: Session): Promise<void> {
   while (!isEnded()) {
     try {
       const status = await session.call('cluster.status', {}, { signal });
-      const lines = clusterStatusText(status, session.paint);
+      const lines = clusterStatusText(status, session.paint, session.isVerbose);
       if (block === undefined) session.print(status, () => [...lines, '']);
       else block.show(session.shown(lines));
       await clock.sleep(WATCH_INTERVAL_MS, signal);
@@ -90,14 +91,14 @@ async function showHost(session: Session): Promise<void> {
     'unknown' in cluster
       ? [
           ...statusText(status, nowMs, withoutGreen(paint)),
-          ...proofLines({ hosts: [status] }).flatMap((line) => ['', line]),
+          ...workLines({ hosts: [status] }).flatMap((line) => ['', line]),
           ...problemLines(status.problems ?? [], paint),
           ...unknownAdviceText(cluster.unknown, paint),
         ]
       : [
           ...statusText(status, nowMs, isProvenWritable(status, cluster) ? paint : withoutGreen(paint)),
           ...(cluster.doubt === undefined ? [] : ['', cluster.headline, cluster.doubt]),
-          ...proofLines(cluster).flatMap((line) => ['', line]),
+          ...workLines(cluster).flatMap((line) => ['', line]),
           ...adviceText(cluster, paint),
         ],
   );
@@ -234,7 +235,7 @@ function fenceFields({ fence, etcd }: AgentStatus, nowMs: number, paint: Paint):
     reported: `REPORTED: restore ${which} superseded this member, but no majority of the hosts confirms it`,
   };
   const isLost = isAboutLostData(fence);
-  const held = isLost ? lostDataState(state) : states[state];
+  const held = isLost ? lostDataState(state, etcd) : states[state];
   const notHeld = whyNotHeld && `NOT HELD: etcd can start, and the agent then stops it (${whyNotHeld})`;
   const byHand = `put your own copy in place of ${memberDirOf(etcd.dataDir)}, or change etcd.dataDir and restart the agent. When the data is complete, run \`lifeboat member start\``;
   return [
@@ -248,10 +249,9 @@ function fenceFields({ fence, etcd }: AgentStatus, nowMs: number, paint: Paint):
   ];
 }
 
-function lostDataState(state: string): string {
-  return state === 'rival'
-    ? 'DATA LOST: etcd on this host serves a cluster without your data'
-    : 'FENCED: etcd stays stopped because this host has lost its data';
+function lostDataState(state: string, { process }: AgentStatus['etcd']): string {
+  if (state !== 'rival') return 'FENCED: etcd stays stopped because this host has lost its data';
+  return `DATA LOST: etcd on this host ${process === 'running' ? 'serves' : 'has the files of'} a cluster without your data`;
 }
 
 function warningLines(warnings: NonNullable<AgentStatus['warnings']>, paint: Paint): string[] {
@@ -327,7 +327,7 @@ function logFields(log: AgentStatus['log']): Field[] {
   return [
     ['goes back', covered === undefined ? 'unknown' : coveredText(covered)],
     ['last gap', lastGap && rangeText(lastGap)],
-    ['pieces', sizeBytes === undefined ? undefined : formatBytes(sizeBytes)],
+    ['size', sizeBytes === undefined ? undefined : formatBytes(sizeBytes)],
     ['uploaded by', uploader],
   ];
 }
@@ -360,7 +360,7 @@ function testRestoreFields(
   const { newestBooted } = snapshots;
   return [
     [
-      'newest booted',
+      'newest tested',
       newestBooted === undefined
         ? 'none'
         : `${shortIdOf(newestBooted.id)}, ${formatSnapshotAge(newestBooted, nowMs)}`,

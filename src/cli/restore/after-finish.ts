@@ -1,3 +1,4 @@
+import type { AgentStatus } from '../../formats/methods/control.ts';
 import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import { commandText, parseCommand } from '../../formats/status/next-command.ts';
 import type { StatusProblem } from '../../formats/status/problem.ts';
@@ -24,13 +25,17 @@ export async function withRemainingWork(
   options: { readonly signal?: AbortSignal } = {},
 ): Promise<ShownOperation> {
   if (view.phase !== 'finished') return view;
-  const all = await readProblems(session, options);
+  const status = await session.call('status', {}, options).catch(() => undefined);
+  if (status === undefined) return view;
+  const { proof } = status;
+  const shown = proof?.operation === view.operation ? { ...view, proof } : view;
+  const all = await readProblems(session, status, options);
   const next = all.some(({ id }) => id === 'offsite-read-only') ? [TAKE_OVER, ...view.next] : view.next;
   const problems = all.filter(refusesWrites);
-  if (problems.length === 0) return { ...view, next };
+  if (problems.length === 0) return { ...shown, next };
   // The old data must stay until the new cluster works.
   return {
-    ...view,
+    ...shown,
     problems,
     next: [REPAIR, ...next.filter((line) => parseCommand(line)?.name !== 'restore clean')],
   };
@@ -39,11 +44,9 @@ export async function withRemainingWork(
 /** Asks the other hosts only if this one sees a reason. */
 async function readProblems(
   session: Session,
+  { offsite, problems = [] }: AgentStatus,
   options: { readonly signal?: AbortSignal },
 ): Promise<StatusProblem[]> {
-  const status = await session.call('status', {}, options).catch(() => undefined);
-  if (status === undefined) return [];
-  const { offsite, problems = [] } = status;
   const own = problems.filter(refusesWrites);
   const mayTakeOver = offsite?.isReadOnly === true && offsite.isReader !== true;
   if (own.length === 0 && !mayTakeOver) return [];

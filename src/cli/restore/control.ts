@@ -85,7 +85,7 @@ async function printOperations(session: Session, status: ControlResult<'restore.
       ? ['no restores on this host']
       : operations.flatMap((view, index) => [
           ...(index === 0 ? [] : ['']),
-          ...operationText(view, nowMs, paint),
+          ...operationText(view, nowMs, { paint, isVerbose: session.isVerbose }),
         ]),
   );
 }

@@ -62,7 +62,7 @@ export async function followOperation<M extends FollowMethod>(
     display.clear();
     const nowMs = session.surroundings.clock.now();
     session.print(await withRemainingWork(session, final), (view, paint) =>
-      operationText(view, nowMs, paint),
+      operationText(view, nowMs, { paint, isVerbose: session.isVerbose }),
     );
     if (final.hosts.some((host) => (host.apiServerProblem ?? host.endpointProblem) !== undefined))
       return exitStatusOfError('RESTORE_STEP_FAILED');

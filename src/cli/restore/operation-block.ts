@@ -13,14 +13,8 @@ const COLUMNS = [
 
 /** Formats the current state of an operation, with one line for each host. */
 export function operationBlock(view: OperationView, nowMs: number, paint: Paint): string[] {
-  const endMs = view.endedAt === undefined ? nowMs : Date.parse(view.endedAt);
-  const ran = formatDuration(Math.max(0, endMs - Date.parse(view.startedAt)));
-  const phase = paintPhase(view.phase, paint);
   return [
-    ...lineWithText(
-      `${paint('bold', view.operation)}  ${phase}  ${ran}`,
-      `coordinator ${view.coordinator ?? 'unknown'}`,
-    ),
+    ...lineWithText(operationTitle(view, nowMs, paint), `coordinator ${view.coordinator ?? 'unknown'}`),
     ...indent(
       formatTable(
         COLUMNS,
@@ -32,8 +26,14 @@ export function operationBlock(view: OperationView, nowMs: number, paint: Paint)
         host.failure === undefined ? [] : messageLines(failureText(host.agent, host.failure), '    '),
       ),
     ),
-    ...indent(view.gate.map((finding) => `gate: ${finding}`)),
+    ...indent(view.gate.map((finding) => `check: ${finding}`)),
   ];
+}
+
+export function operationTitle(view: OperationView, nowMs: number, paint: Paint): string {
+  const endMs = view.endedAt === undefined ? nowMs : Date.parse(view.endedAt);
+  const ran = formatDuration(Math.max(0, endMs - Date.parse(view.startedAt)));
+  return `${paint('bold', view.operation)}  ${paintPhase(view.phase, paint)}  ${ran}`;
 }
 
 /** Colours a phase by what it means for the cluster. */

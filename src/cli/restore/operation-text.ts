@@ -1,28 +1,56 @@
 import { ERROR_CODES } from '../../base/errors/error-codes.ts';
-import { formatBytes, formatCount, formatDuration } from '../../base/text/units.ts';
+import { formatBytes, formatCount, formatCounted, formatDuration } from '../../base/text/units.ts';
+import type { RestoreProof } from '../../formats/log/restore-proof.ts';
 import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import type { StatusProblem } from '../../formats/status/problem.ts';
-import { lossText } from '../../health/assessment/loss/loss-text.ts';
+import { lossOfRestoreText } from '../../health/assessment/loss/loss-text.ts';
 import { problemLines } from '../host/problem-text.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
 import { formatFields, indent, lineWithText, messageLines, type Field } from '../terminal/table.ts';
-import { operationBlock } from './operation-block.ts';
+import { operationBlock, operationTitle } from './operation-block.ts';
 
 /** `problems` say why the cluster of a finished operation refuses writes. */
-export type ShownOperation = OperationView & { readonly problems?: readonly StatusProblem[] };
+export type ShownOperation = OperationView & {
+  readonly problems?: readonly StatusProblem[];
+  /** The comparison of the restored values with the log, if this host makes it. */
+  readonly proof?: RestoreProof;
+};
+
+interface Style {
+  readonly paint: Paint;
+  readonly isVerbose: boolean;
+}
 
 /** Formats an operation with its outcome, the old data on each host, and the next commands. */
-export function operationText(view: ShownOperation, nowMs: number, paint: Paint): string[] {
-  const setAside = setAsideLines(view);
+export function operationText(view: ShownOperation, nowMs: number, { paint, isVerbose }: Style): string[] {
+  const block = operationBlock(view, nowMs, paint);
+  const isShort = !isVerbose && isPlainSuccess(view);
   return [
-    ...operationBlock(view, nowMs, paint),
-    ...indent(formatFields(outcomeFields(view))),
+    ...(isShort ? [operationTitle(view, nowMs, paint)] : block),
+    ...indent(formatFields([...(isShort ? [dataField(view)] : detailFields(view)), ...outcomeFields(view)])),
     ...apiServerLines(view, paint),
-    ...setAside,
+    ...setAsideLines(view),
     ...repairLines(view, paint),
     ...(view.next.length === 0 ? [] : ['', 'Next:', ...indent(commandLines(view.next, paint))]),
   ];
+}
+
+/** Whether the table of the hosts would only repeat that all have finished. */
+function isPlainSuccess({ phase, failure, forced, without, hosts }: OperationView): boolean {
+  const isDone = (host: OperationView['hosts'][number]): boolean =>
+    host.reachable && host.failure === undefined && (host.phase ?? phase) === phase;
+  return phase === 'finished' && (failure ?? forced ?? without) === undefined && hosts.every(isDone);
+}
+
+/** Only the coordinator has compared the members. */
+function dataField({ result, undoes, snapshot }: OperationView): Field {
+  if (result === undefined) {
+    const { revision = 0 } = undoes ?? snapshot ?? {};
+    return ['restored', `the data of revision ${formatCount(revision)}`];
+  }
+  const keys = result.keyCount === undefined ? '' : `${formatCounted(result.keyCount, 'key')}, `;
+  return ['serves', `${keys}revision ${formatCount(result.revision)}, equal on all members`];
 }
 
 function repairLines({ problems = [] }: ShownOperation, paint: Paint): string[] {
@@ -31,8 +59,8 @@ function repairLines({ problems = [] }: ShownOperation, paint: Paint): string[] 
   return ['', paint('red', heading), ...problemLines(problems, paint)];
 }
 
-function outcomeFields(view: OperationView): Field[] {
-  const { failure, forced, result, downtimeMs, apiDowntimeMs } = view;
+function detailFields(view: OperationView): Field[] {
+  const { failure, forced, result } = view;
   return [
     ['cause', failure === undefined ? undefined : messageLines(`${failure.code}: ${failure.message}`)],
     ['hint', hintOf(view)],
@@ -41,7 +69,14 @@ function outcomeFields(view: OperationView): Field[] {
     ['revision', result === undefined ? undefined : revisionText(view, result.revision)],
     ['HashKV', result === undefined ? undefined : `${result.hashKv}, equal on all members`],
     ['keys', result?.keyCount === undefined ? undefined : formatCount(result.keyCount)],
+  ];
+}
+
+function outcomeFields(view: ShownOperation): Field[] {
+  const { downtimeMs, apiDowntimeMs, proof } = view;
+  return [
     ['lost', lossOf(view)],
+    ['checks', proof?.outcome === 'running' ? PROOF_RUNS : undefined],
     ['undone by', view.undoneBy],
     ...(view.hooks ?? []).map((hook) => ['command', messageLines(hookText(hook))] as const),
     ['downtime', downtimeMs === undefined ? undefined : formatDuration(downtimeMs)],
@@ -53,6 +88,8 @@ function outcomeFields(view: OperationView): Field[] {
     ],
   ];
 }
+
+const PROOF_RUNS = 'the agent now compares the values with the log; `lifeboat status` shows the result';
 
 const API_PROBLEMS = [
   {
@@ -128,7 +165,7 @@ function hookText({ hook, after, state, reason }: NonNullable<OperationView['hoo
 
 /** Only a finished restore loses data. */
 function lossOf(view: OperationView): string | undefined {
-  return view.phase === 'finished' || view.phase === 'accepted' ? lossText(view) : undefined;
+  return view.phase === 'finished' || view.phase === 'accepted' ? lossOfRestoreText(view) : undefined;
 }
 
 /** Lists the old data with its exact paths. An operation never deletes it. */

@@ -1,5 +1,7 @@
-import type { OperationDecision, OperationPlan } from '../../formats/recovery/plan.ts';
+import type { OperationDecision, OperationPlan, RestorePlan } from '../../formats/recovery/plan.ts';
+import { runsPlan } from '../../health/advice/commands/advice.ts';
 import type { Paint } from '../terminal/colour.ts';
+import { commandLines } from '../terminal/command-lines.ts';
 import { indent } from '../terminal/table.ts';
 
 /** Formats a section of a plan: an empty line, the title, and the indented lines. */
@@ -8,7 +10,7 @@ export function section(paint: Paint, title: string, lines: readonly string[]): 
 }
 
 /** The section with the warnings. Empty without warnings. */
-export function warningLines({ measured }: OperationPlan, paint: Paint): string[] {
+export function warningLines({ measured }: Pick<OperationPlan, 'measured'>, paint: Paint): string[] {
   if (measured.warnings.length === 0) return [];
   return section(
     paint,
@@ -27,4 +29,38 @@ export function deadHost(dead: OperationDecision['without'][number]): string {
   return dead.urls.length === 0
     ? `${dead.agent}, declared dead by you`
     : `${dead.agent}, declared dead by you. The plan is refused if ${dead.urls.join(' or ')} responds`;
+}
+
+/** Lists the actions that lose less data than this restore. */
+export function alternatives({ measured }: RestorePlan, paint: Paint): string[] {
+  const gentler = (measured.proposals ?? []).filter((one) => one.action !== 'nothing' && !runsPlan(one));
+  if (gentler.length === 0) return [];
+  return section(
+    paint,
+    'Before you restore: actions that lose less data',
+    gentler.flatMap(({ what, loss, command }) => [
+      `- ${what}. Loses ${loss}.`,
+      ...(command === undefined ? [] : commandLines([command], paint, '    ')),
+    ]),
+  );
+}
+
+const ALARM_ACTIONS = {
+  none: 'ignored',
+  tolerate: 'stays active in the new cluster; --disarm-alarms clears it if the snapshot fits the quota',
+  disarm: 'will be cleared',
+} as const;
+
+export function alarmFields({ alarms }: OperationDecision): (readonly [string, string])[] {
+  return alarms.carried.map(
+    ({ memberId, alarm }) =>
+      [
+        'alarm',
+        `${alarm} on member ${memberId}, in the restored data: ${ALARM_ACTIONS[alarms.action]}`,
+      ] as const,
+  );
+}
+
+export function fileMembersText({ fileMembers = [] }: RestorePlan['measured']): string | undefined {
+  return fileMembers.length === 0 ? undefined : fileMembers.map(({ id, name }) => name || id).join(', ');
 }

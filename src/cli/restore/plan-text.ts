@@ -1,7 +1,6 @@
+import { formatTime } from '../../base/text/moment-text.ts';
 import { shownHash } from '../../base/text/shown-hash.ts';
 import { formatBytes, formatCount } from '../../base/text/units.ts';
-import { LOSS_OF_ENDED } from '../../formats/cluster/history.ts';
-import type { ReachedPoint } from '../../formats/log/point.ts';
 import {
   isUndo,
   type OperationPlan,
@@ -10,26 +9,27 @@ import {
   type RestorePlan,
   type StepByHand,
 } from '../../formats/recovery/plan.ts';
-import { LOSS_OF_OTHER_FILE } from '../../formats/snapshot/sent-file.ts';
 import { commandText } from '../../formats/status/next-command.ts';
-import { runsPlan } from '../../health/advice/commands/advice.ts';
-import { lossNumber, lossOfPlan } from '../../health/assessment/loss/loss-text.ts';
 import { layoutOf } from '../../recovery/restore/operation/layout.ts';
 import { pointLines } from '../snapshot/choose/point-options.ts';
 import type { Paint } from '../terminal/colour.ts';
-import { commandLines } from '../terminal/command-lines.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
 import { verbatim } from '../terminal/printable.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
-import { formatTaken, formatTime } from '../terminal/times.ts';
-import { lostKeysLines } from './lost-keys-text.ts';
-import { deadHost, section, toleranceText, warningLines } from './plan-sections.ts';
+import { formatTaken } from '../terminal/times.ts';
+import { describeLoss, type ShownPlan } from './plan-loss.ts';
+import {
+  alarmFields,
+  alternatives,
+  fileMembersText,
+  deadHost,
+  section,
+  toleranceText,
+  warningLines,
+} from './plan-sections.ts';
 import { undoPlanText } from './undo-text.ts';
 
-/** A plan, and the point in time that its snapshot has. */
-export type ShownPlan = OperationPlan & { readonly point?: ReachedPoint | undefined };
-
-/** Formats a plan for the operator, with all decisions and all unknown facts. */
+/** Formats a plan for `--verbose`, with all decisions and all unknown facts. */
 export function planText(plan: ShownPlan, paint: Paint): string[] {
   return isUndo(plan) ? undoPlanText(plan, paint) : restorePlanText(plan, paint);
 }
@@ -46,7 +46,6 @@ function restorePlanText(plan: RestorePlan & ShownPlan, paint: Paint): string[] 
         ['cluster now', QUORUM[measured.quorum]],
       ]),
     ),
-    ...alternatives(plan, paint),
     ...(plan.point === undefined
       ? []
       : section(paint, 'Point in time', pointLines(plan.point, Date.parse(measured.at)))),
@@ -55,21 +54,8 @@ function restorePlanText(plan: RestorePlan & ShownPlan, paint: Paint): string[] 
     ...section(paint, `Hosts (${decided.hosts.length})`, describeHosts(plan, paint)),
     ...section(paint, 'The new cluster', clusterLines(plan)),
     ...warningLines(plan, paint),
+    ...alternatives(plan, paint),
   ];
-}
-
-/** Lists the actions that lose less data than this restore. */
-function alternatives({ measured }: RestorePlan, paint: Paint): string[] {
-  const gentler = (measured.proposals ?? []).filter((one) => one.action !== 'nothing' && !runsPlan(one));
-  if (gentler.length === 0) return [];
-  return section(
-    paint,
-    'Before you restore: actions that lose less data',
-    gentler.flatMap(({ what, loss, command }) => [
-      `- ${what}. Loses ${loss}.`,
-      ...(command === undefined ? [] : commandLines([command], paint, '    ')),
-    ]),
-  );
 }
 
 /** The lines below a plan that is only shown. `command` is the start of the command line for this agent. */
@@ -128,10 +114,6 @@ function snapshotLines({ decided, measured, point }: RestorePlan & ShownPlan): s
   ]);
 }
 
-function fileMembersText({ fileMembers = [] }: RestorePlan['measured']): string | undefined {
-  return fileMembers.length === 0 ? undefined : fileMembers.map(({ id, name }) => name || id).join(', ');
-}
-
 /** The host that runs the test restore, or why there is none. */
 function testRestoreText({ testRestore }: PlanDecision): string | undefined {
   if (testRestore === undefined) return undefined;
@@ -169,22 +151,6 @@ function revisionText({ snapshot, revisions }: PlanDecision): string {
   if (revisions?.action !== 'bump') return formatCount(snapshot.revision);
   const { by, to } = revisions;
   return `${formatCount(to)}: increased by ${formatCount(by)}, older revisions compacted, so that clients restart their watches`;
-}
-
-const ALARM_ACTIONS = {
-  none: 'ignored',
-  tolerate: 'stays active in the new cluster; --disarm-alarms clears it if the snapshot fits the quota',
-  disarm: 'will be cleared',
-} as const;
-
-function alarmFields({ alarms }: PlanDecision): (readonly [string, string])[] {
-  return alarms.carried.map(
-    ({ memberId, alarm }) =>
-      [
-        'alarm',
-        `${alarm} on member ${memberId}, from the snapshot: ${ALARM_ACTIONS[alarms.action]}`,
-      ] as const,
-  );
 }
 
 function allowances(decided: PlanDecision): string | undefined {
@@ -256,39 +222,4 @@ function hostFields(
 
 function spaceOf(seen: Measured): string {
   return `${formatBytes(seen.neededBytes)} needed, ${formatBytes(seen.freeBytes)} free`;
-}
-
-/** Describes which data the restore loses, and why more can be lost. */
-export function describeLoss(plan: RestorePlan): string[] {
-  const { lostAuth } = lossOfPlan(plan.measured);
-  if (lostAuth === undefined) return describeLostRevisions(plan);
-  if (plan.measured.lostAtMost === 0) return [`No keys, but ${lostAuth}.`];
-  return [...describeLostRevisions(plan), `Also ${lostAuth}.`];
-}
-
-/** Revisions of two histories cannot be subtracted, so the loss has no number. */
-function isAheadInOtherHistory({ decided, measured }: RestorePlan): boolean {
-  if ([LOSS_OF_ENDED, LOSS_OF_OTHER_FILE].includes(measured.lossUnknown ?? '')) return true;
-  return measured.lostRevisions === undefined && (measured.newest?.revision ?? 0) > decided.snapshot.revision;
-}
-
-function describeLostRevisions(plan: RestorePlan): string[] {
-  const { decided, measured } = plan;
-  const { newest, lostRevisions, lostAtMost, lossUnknown } = measured;
-  const where =
-    newest === undefined ? '' : ` (${newest.agent} is at revision ${formatCount(newest.revision)})`;
-  const more = lossUnknown === undefined ? [] : [`More can be lost: ${lossUnknown}.`];
-  const after = `everything written after revision ${formatCount(decided.snapshot.revision)}`;
-  const until = decided.discardCurrent ? ', and every write until etcd is stopped' : '';
-  if (lostAtMost === 0) return [`Nothing: the snapshot has all writes${where}.`];
-  if (isAheadInOtherHistory(plan))
-    return [`Unknown: all present data that the snapshot lacks${where}${until}.`, ...more];
-  if (lostRevisions === undefined || (lostRevisions === 0 && lostAtMost === undefined))
-    return [`Unknown: ${after}${until}. No known data is newer${where}.`, ...more];
-  const count = lossNumber(measured);
-  return [
-    `${count.charAt(0).toUpperCase()}${count.slice(1)}: ${after}${where}${until}.`,
-    ...lostKeysLines(plan),
-    ...more,
-  ];
 }

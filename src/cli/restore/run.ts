@@ -1,26 +1,20 @@
 import type { Command } from 'commander';
 import { AgentError } from '../../base/errors/agent-error.ts';
-import { formatAge } from '../../base/text/age.ts';
-import { formatCount } from '../../base/text/units.ts';
 import { planHashBeginning } from '../../formats/recovery/plan-hash.ts';
-import { isUndo, type OperationPlan, type UndoPlan } from '../../formats/recovery/plan.ts';
-import { lossNumber, lossOfPlan } from '../../health/assessment/loss/loss-text.ts';
+import type { OperationPlan, UndoPlan } from '../../formats/recovery/plan.ts';
 import { backupsOnly } from '../../host/supervisor/backups-only.ts';
-import { shortIdOf } from '../ids/match-id.ts';
 import { wholeId } from '../ids/whole-id.ts';
 import { isStandardInput, sendPath } from '../send-path.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { HISTORY_OPTION, SKIP_OPTION, TIME_FORMS, withWholeId } from '../snapshot/choose/point-options.ts';
-import { confirmPlan, type Consequences } from '../terminal/confirm.ts';
-import { hostsText } from '../terminal/hosts-text.ts';
+import { confirmPlan } from '../terminal/confirm.ts';
 import { isInteractive } from '../terminal/terminal.ts';
-import { formatTime } from '../terminal/times.ts';
 import { addCleanCommand } from './clean.ts';
 import { addOperationCommands } from './control.ts';
 import { followOperation, withVerbose } from './follow-operation.ts';
-import { shortLostKeysText } from './lost-keys-text.ts';
 import { givenPlanFlags, planRequestOf, type PlanOptions } from './plan-request.ts';
-import { planNextStep, planText, type ShownPlan } from './plan-text.ts';
+import { planSummary } from './plan-summary.ts';
+import { planNextStep, planText } from './plan-text.ts';
 import { addReleaseCommand } from './release.ts';
 
 type RunOptions = PlanOptions & { readonly confirm?: string };
@@ -146,7 +140,7 @@ async function restoresByHand(session: Session): Promise<boolean> {
 
 function printPlan(session: Session, plan: OperationPlan): void {
   session.print(plan, (made, paint) => [
-    ...planText(made, paint),
+    ...(session.isVerbose ? planText : planSummary)(made, paint),
     ...planNextStep(made, session.commandPrefix),
   ]);
 }
@@ -182,32 +176,12 @@ function requireTerminal(session: Session, planCommand: string, hasOptions = fal
 }
 
 async function confirmAndRun(session: Session, plan: OperationPlan): Promise<number> {
-  session.print(plan, planText);
-  await confirmPlan(session, plan.hash, consequencesOfPlan(plan, session.surroundings.clock.now()));
+  const { paint, isVerbose } = session;
+  // The details push the loss off the screen, so the summary follows them.
+  session.printText([
+    ...(isVerbose ? [...planText(plan, paint), ''] : []),
+    ...planSummary(plan, paint, isVerbose),
+  ]);
+  await confirmPlan(session, plan.hash);
   return await runPlan(session, plan.hash);
-}
-
-/** Describes a plan in the three lines above its confirmation. */
-function consequencesOfPlan(plan: OperationPlan, nowMs: number): Consequences {
-  const { lostKeys } = plan.measured;
-  const keys = lostKeys === undefined ? '' : `: ${shortLostKeysText(lostKeys)}`;
-  const auth = lossOfPlan(plan.measured).lostAuth === undefined ? '' : '; changes of users or roles';
-  return {
-    action: actionOf(plan, nowMs),
-    hosts: hostsText(plan.decided.hosts.map(({ agent }) => agent)),
-    lost: `${lossNumber(plan.measured)}${keys}${auth}`,
-  };
-}
-
-function actionOf(plan: ShownPlan, nowMs: number): string {
-  if (isUndo(plan))
-    return `Return to the data from before restore ${plan.decided.undoes.operation}, for good`;
-  const { id, kind, takenAt } = plan.decided.snapshot;
-  if (plan.point !== undefined) {
-    const { at, revision } = plan.point;
-    const time = at === undefined ? '' : `, as of ${formatTime(at)}, ${formatAge(at, nowMs)}`;
-    return `Stop etcd, and restore revision ${formatCount(revision)}${time}`;
-  }
-  const age = kind ?? `taken ${formatAge(takenAt, nowMs)}`;
-  return `Stop etcd, and restore snapshot ${shortIdOf(id)}, ${age}`;
 }

@@ -1,16 +1,15 @@
+import { formatTime } from '../../base/text/moment-text.ts';
 import { shownHash } from '../../base/text/shown-hash.ts';
 import { formatCount } from '../../base/text/units.ts';
 import type { UndoHost, UndoPlan } from '../../formats/recovery/plan.ts';
-import { lossNumber, lossOfPlan } from '../../health/assessment/loss/loss-text.ts';
 import { memberHosts } from '../../recovery/restore/operation/expected-cluster.ts';
 import { layoutOf } from '../../recovery/restore/operation/layout.ts';
 import type { Paint } from '../terminal/colour.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
-import { formatTime } from '../terminal/times.ts';
-import { lostKeysLines } from './lost-keys-text.ts';
+import { describeLoss } from './plan-loss.ts';
 import { deadHost, section, toleranceText, warningLines } from './plan-sections.ts';
 
-/** Formats the plan of an undo for the operator, with all decisions and all unknown facts. */
+/** Formats the plan of an undo for `--verbose`, with all decisions and all unknown facts. */
 export function undoPlanText(plan: UndoPlan, paint: Paint): string[] {
   const { decided, measured, hash } = plan;
   return [
@@ -24,7 +23,7 @@ export function undoPlanText(plan: UndoPlan, paint: Paint): string[] {
       ]),
     ),
     ...section(paint, 'Data to return to', sourceLines(plan)),
-    ...section(paint, 'What will be lost', lossLines(plan)),
+    ...section(paint, 'What will be lost', describeLoss(plan)),
     ...section(paint, `Hosts (${decided.hosts.length})`, hostLines(plan, paint)),
     ...section(paint, 'The cluster afterwards', clusterLines(plan)),
     ...warningLines(plan, paint),
@@ -47,31 +46,6 @@ function sourceLines({ decided }: UndoPlan): string[] {
   ]);
 }
 
-function lossLines(plan: UndoPlan): string[] {
-  const { decided, measured } = plan;
-  const { undoes, operation } = decided;
-  const kept = `The data is set aside as member.before-${operation}, not deleted.`;
-  const { lostRevisions, newest } = measured;
-  if (lostRevisions === undefined || newest === undefined)
-    return [
-      `Everything written since ${undoes.operation} finished. The amount is unknown because no member can be read. ${kept}`,
-    ];
-  const at = `${newest.agent} is at revision ${formatCount(newest.revision)}`;
-  const { lostAuth } = lossOfPlan(measured);
-  const { lossUnknown, lostAtMost = 0 } = measured;
-  const more = lossUnknown === undefined ? [] : [`More can be lost: ${lossUnknown}.`];
-  if (lostRevisions + lostAtMost === 0) {
-    const nothing = `Nothing${lossUnknown === undefined ? '' : ' so far'}: no readable member has writes since ${undoes.operation} finished (${at}).`;
-    return [lostAuth === undefined ? nothing : `No keys, but ${lostAuth}.`, ...more];
-  }
-  const count = lossNumber(measured);
-  return [
-    `${count.charAt(0).toUpperCase()}${count.slice(1)}: everything written since ${undoes.operation} finished (${at}). ${kept}`,
-    ...lostKeysLines(plan),
-    ...more,
-  ];
-}
-
 const COLUMNS = [
   { header: 'AGENT' },
   { header: 'FOUND' },
@@ -79,7 +53,7 @@ const COLUMNS = [
   { header: 'WILL' },
 ] as const;
 
-const WILL = {
+export const WILL = {
   swap: 'return to the old data',
   keep: 'keep its data, and rejoin later',
   vacate: 'have no member',

@@ -110,12 +110,11 @@ export function requirePrompt(session: Session, yes: boolean | undefined, instea
 }
 
 /**
- * Shows the consequences and asks for the beginning of the plan's hash, so that the operator cannot confirm by habit.
+ * Asks for the beginning of the plan's hash, so that the operator cannot confirm by habit.
  *
  * @throws {AgentError} `CANCELLED` when the operator cancels the prompt. No restore has started then.
  */
-export async function confirmPlan(session: Session, hash: string, consequences: Consequences): Promise<void> {
-  showConsequences(session, consequences);
+export async function confirmPlan(session: Session, hash: string): Promise<void> {
   const { stdin, stdout } = session.surroundings.terminal;
   const expected = shownHash(hash);
   const answer = await untilInputEnds(stdin, (signal) =>

@@ -1,11 +1,7 @@
 import { undatedKind } from '../../backup/catalog/ranking/dates.ts';
 import { formatAge } from '../../base/text/age.ts';
+import { formatTime } from '../../base/text/moment-text.ts';
 import type { SnapshotManifest } from '../../formats/snapshot/snapshot-manifest.ts';
-
-/** `2026-11-23 14:30:00 UTC`, from milliseconds since the epoch or ISO 8601. */
-export function formatTime(time: number | string): string {
-  return `${new Date(time).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
-}
 
 /** `14:30:00Z`: the time of day in UTC, for progress lines. */
 export function formatClockTime(ms: number): string {

@@ -53,6 +53,7 @@ export const operationView = z.object({
   lostAuth: sentence.optional(),
   lostAtMost: z.int().nonnegative().optional(),
   lossUnknown: sentence.optional(),
+  completeUntil: isoTime.optional(),
   commit: ballotDecision.optional(),
   acceptance: ballotDecision.optional(),
   hosts: z

@@ -246,6 +246,8 @@ const measured = z.object({
   /** The highest possible loss. Missing if it is unknown: `lossUnknown` then has the reason. */
   lostAtMost: z.int().nonnegative().optional(),
   lossUnknown: sentence.optional(),
+  /** With an unknown loss: no write that was acknowledged before this time is lost. */
+  completeUntil: isoTime.optional(),
   /** The keys that changed in these revisions. Missing if nothing is lost. */
   lostKeys: lostKeys.optional(),
   /** The members that an imported file lists. */

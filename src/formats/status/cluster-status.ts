@@ -23,10 +23,14 @@ export const hostSummary = z.object({
     'stopped',
     'failed',
   ]),
+  /** Set while the member joins the cluster, and for the first seconds of a start. */
+  underWay: z.enum(['joining', 'starting']).optional(),
   revision: revision.optional(),
   /** When the newest snapshots on this host were taken. */
   newestVerifiedAt: isoTime.optional(),
   newestBootedAt: isoTime.optional(),
+  /** When a snapshot on this host last passed a test restore. */
+  testedAt: isoTime.optional(),
   /** Which snapshots and copies exist, although the age of their data is unknown. */
   undated: z
     .array(z.enum(['verified', 'booted', 'offsite']))
@@ -97,6 +101,10 @@ export const clusterStatus = z.object({
       reinstalled: agentName.optional(),
     }),
   ),
+  /** One sentence for each thing that the agents are doing by themselves. Nothing is green meanwhile. */
+  inProgress: z.array(z.string()).optional(),
+  /** The hosts that are expected back without a command. People get no advice for them yet. */
+  awaited: z.array(agentName).optional(),
   /** The most urgent first. Missing if there are none. */
   problems: z.array(problem).optional(),
   /** What to do next, the least destructive action first. */

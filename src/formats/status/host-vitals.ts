@@ -86,6 +86,8 @@ export const hostVitals = z.object({
   offsiteHashes: limitedRecord(64, z.string().max(64)).optional(),
   offsite: storeFindings.optional(),
   atRisk: atRisk.optional(),
+  /** Set while the store is not known to have a copy that the log continues. See `storeUpdateOf`. */
+  storeUpdate: z.enum(['running', 'overdue']).optional(),
   backups: backupFindings.optional(),
   /** Only on the host whose database a restore took. */
   proof: restoreProof.optional(),

@@ -1,6 +1,7 @@
 import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import type { Proposal } from '../../formats/recovery/plan.ts';
 import type { ClusterStatus, HostSummary } from '../../formats/status/cluster-status.ts';
+import { parseCommand } from '../../formats/status/next-command.ts';
 import type { StatusProblem } from '../../formats/status/problem.ts';
 import { assessCluster, type ClusterAssessment } from '../assessment/assess-cluster.ts';
 import {
@@ -18,6 +19,7 @@ import { describeRisk } from '../assessment/protection/writes-at-risk.ts';
 import { describeSurvivors, saveSurvivor } from './actions/describe-survivors.ts';
 import { recommendActions } from './actions/recommend-actions.ts';
 import { proposalOf } from './commands/advice.ts';
+import { NOT_STORED_YET, withWork } from './describe-work.ts';
 import { findClusterProblems } from './problems/cluster-problems.ts';
 
 /**
@@ -48,7 +50,7 @@ export function summarizeCluster(
     ? saveSurvivor(evidence, assessment, { summaries, silentSinceMs })
     : [];
   const hosts = hostsOf(evidence, assessment, summaries);
-  return {
+  const status: ClusterStatus = {
     at: new Date(nowMs).toISOString(),
     ...headlineOf(evidence, assessment, problems),
     quorum: 'unknown' in quorum ? 'unknown' : quorum.value ? 'yes' : 'no',
@@ -63,6 +65,7 @@ export function summarizeCluster(
     proposals: [...save.map(proposalOf), ...nextActions(evidence, assessment, problems)],
     timeline: mergeTimeline(activities, generations, nowMs),
   };
+  return withWork(status, summaries, nowMs - silentSinceMs);
 }
 
 /** Adds the release of each agent that has one in `releases`. */
@@ -80,13 +83,13 @@ export function withReleases(
 /** Adds an operation. Until it is over, the headline and the next command are about it. */
 export function withOperation(status: ClusterStatus, view: OperationView | undefined): ClusterStatus {
   if (view === undefined) return status;
-  if (isOver(view)) return { ...status, operation: view };
+  if (isOver(view)) return { ...status, operation: withoutEarlyCleanUp(view, status) };
   const { operation, phase, failure, next } = view;
   const isStuck = phase === 'stuck';
   const why = failure === undefined ? '' : `: ${failure.message}`;
   const [command] = next;
   // The operation stops members on purpose.
-  const { doubt: _, ...known } = status;
+  const { doubt: _, inProgress: _work, awaited: _awaited, ...known } = status;
   return {
     ...known,
     operation: view,
@@ -101,6 +104,12 @@ export function withOperation(status: ClusterStatus, view: OperationView | undef
       },
     ],
   };
+}
+
+/** The old data can be needed again while members are missing. */
+function withoutEarlyCleanUp(view: OperationView, { quorum, silent }: ClusterStatus): OperationView {
+  if (quorum === 'yes' && silent.length === 0) return view;
+  return { ...view, next: view.next.filter((line) => parseCommand(line)?.name !== 'restore clean') };
 }
 
 /** Whether hosts do not answer, and no member on the others is seen to serve. */
@@ -142,8 +151,18 @@ function servingText({ hosts }: ClusterEvidence, { clusterId }: ClusterAssessmen
   return `${serving} of ${members === 1 ? `1 ${kind} serves` : `${members} ${kind}s serve`}`;
 }
 
+/** Returns a status with newer figures of its hosts. */
+export function withNewerHosts(
+  status: ClusterStatus,
+  hosts: ClusterStatus['hosts'],
+  nowMs: number,
+): ClusterStatus {
+  const newer = { ...status, hosts, at: new Date(nowMs).toISOString(), ...describeProtection(hosts, nowMs) };
+  return status.offsite === NOT_STORED_YET ? { ...newer, offsite: NOT_STORED_YET } : newer;
+}
+
 /** Returns what the store and the log protect, from the parts that the hosts tell. */
-export function describeProtection(
+function describeProtection(
   hosts: ClusterStatus['hosts'],
   nowMs: number,
 ): Pick<ClusterStatus, 'atRisk' | 'covered' | 'offsite'> {

@@ -1,6 +1,7 @@
 import { openGiven } from '../../backup/catalog/import-export/open-given.ts';
 import { AgentError, asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { formatTooNew } from '../../base/files/state-file.ts';
+import { LOSS_OF_ENDED } from '../../formats/cluster/history.ts';
 import type { ControlResult } from '../../formats/methods/control.ts';
 import type { PlanRequest } from '../../formats/recovery/plan-request.ts';
 import type { RestorePlan } from '../../formats/recovery/plan.ts';
@@ -56,14 +57,19 @@ export async function planFromRequest(
     const wanted = pointOfRequest(request, task.archive !== undefined);
     const reached = wanted && (await reachForPlan(task, input, { wanted, view }));
     const plan = await planOperation(task.planner, withSnapshot(input, reached), viewing, task.signal);
-    // An operator who names an earlier point needs no advice about newer data.
-    const advised = goesBack
-      ? plan
-      : recommendCopy(plan, await newestCopy(), task.history.record.generations);
+    // An operator who names an earlier point, or replaces a cluster that has writes, wants no newer data.
+    const advised =
+      goesBack || (source.from === 'file' && servesWrites(plan))
+        ? plan
+        : recommendCopy(plan, await newestCopy(), task.history.record.generations);
     return withPoint(advised, reached);
   } catch (error) {
     throw await withFetchAdvice(error, newestCopy);
   }
+}
+
+function servesWrites({ measured }: RestorePlan): boolean {
+  return measured.quorum === 'alive' && (measured.newest?.revision ?? 0) > 1;
 }
 
 /**
@@ -117,12 +123,21 @@ function withSnapshot(input: PlanInput, reached: Reached | undefined): PlanInput
   return reached === undefined ? input : { ...input, snapshot: { id: reached.manifest.id } };
 }
 
-function withPoint(plan: RestorePlan, { point }: Partial<Reached> = {}): ControlResult<'restore.plan'> {
+function withPoint(
+  plan: RestorePlan,
+  { point, completeMs }: Partial<Reached> = {},
+): ControlResult<'restore.plan'> {
   if (point === undefined) return plan;
+  const { measured } = plan;
   const own = point.warnings.map((text) => text.slice(0, MAX_WARNING_LENGTH));
+  const isUnknown = measured.lostRevisions === undefined && measured.lossUnknown !== LOSS_OF_ENDED;
   return {
     ...plan,
-    measured: { ...plan.measured, warnings: [...new Set([...own, ...plan.measured.warnings])] },
+    measured: {
+      ...measured,
+      ...(isUnknown && completeMs !== undefined && { completeUntil: new Date(completeMs).toISOString() }),
+      warnings: [...new Set([...own, ...measured.warnings])],
+    },
     point,
   };
 }

@@ -17,6 +17,7 @@ import { differenceIn } from '../../host/temporary-etcd/checkpoints.ts';
 import { surveyHosts, type HostsBeforePlan } from '../restore/planner/plan-operation.ts';
 import { chooseSource, revisionAfter, type Source, type Wish } from './choose-source.ts';
 import { compareEnds, type ProvenSurvey } from './compare-ends.ts';
+import { findCompleteMs } from './complete-until.ts';
 import { describePoint, gapOfDifference } from './describe-point.ts';
 import { findUnread } from './find-unread.ts';
 import { reachNewest, type Found } from './newest-point.ts';
@@ -29,6 +30,8 @@ import { historyIdIn, withinHistory, type ChosenSurvey, type HistoryRequest } fr
 
 export interface Reached extends Omit<Found, 'warnings'> {
   readonly point: ReachedPoint;
+  /** For the newest point of a restore: see `findCompleteMs`. */
+  readonly completeMs?: number | undefined;
 }
 
 export interface PointRequest extends Wish, HistoryRequest {
@@ -79,6 +82,7 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       manifest,
       holders,
       point: { ...point, history: historyIdIn(all, manifest), warnings },
+      completeMs: await completeMsFor(task, survey, { wanted, manifest }),
     };
   } catch (thrown) {
     task.signal.throwIfAborted();
@@ -97,6 +101,18 @@ export async function reachPoint(task: SourceTask, given: PointRequest): Promise
       ...ofStore,
     ]);
   }
+}
+
+/** Without this time, the plan only calls the loss unknown. */
+async function completeMsFor(
+  { points, planner, signal }: SourceTask,
+  survey: ChosenSurvey,
+  { wanted, manifest }: { readonly wanted: WantedPoint; readonly manifest: SnapshotManifest },
+): Promise<number | undefined> {
+  if (points.isForRestore !== true || wanted.by !== 'now' || wanted.history !== undefined) return undefined;
+  const foundMs = await findCompleteMs(survey, manifest, signal).catch(() => undefined);
+  // A time in the future is from a wrong clock.
+  return (foundMs ?? Infinity) <= planner.clock.now() ? foundMs : undefined;
 }
 
 /** Only `now` warns of an unread source. A time or a revision is reached exactly, or refused. */

@@ -178,7 +178,7 @@ test('after a difference, the plain restore has the data of the member without a
   expect(await contentsOf(scene, h2)).toEqual(held);
   await expect
     .poll(async () => (await lab.cli(h2, 'status', '--all')).stdout, PATIENT)
-    .toMatch(/The proof of the restore on h1 could not be made: after entry \d+ of the log/);
+    .toMatch(/h1 could not compare the restored values with the log: after entry \d+ of the log/);
 
   await putKeys(h1, 1, '/first/');
   const { revision = 0 } = (await lab.ask(h1, 'status', {})).etcd;

@@ -74,7 +74,7 @@ test('the plain restore has the writes that only the log of a member on another 
 
   const atTime = await lab.json<Plan>(h1, 'restore', 'plan', '--at', early.at);
   expect(atTime).toMatchObject({ point: early, decided: { snapshot: { revision: early.revision } } });
-  const { stdout } = await lab.cli(h2, 'restore', 'plan', '--revision', `${late.revision}`);
+  const { stdout } = await lab.cli(h2, 'restore', 'plan', '--revision', `${late.revision}`, '--verbose');
   expect(stdout).toMatch(new RegExp(`Point in time\n.*UTC\n +local time.*\n +revision +${late.revision}\n`));
   const plain = await lab.json<Plan>(h1, 'restore', 'plan');
   expect(plain.point).toMatchObject({

@@ -130,7 +130,7 @@ variant('the proof goes on after a restart without the old data, and --at now re
 
   await expectContentsEverywhere(scene, contents);
   await expect.poll(() => proofOn(scene, h1), PATIENT).toBe('passed');
-  expect((await lab.cli(h2, 'status', '--all')).stdout).toContain('The proof of the restore on h1 passed.');
+  expect((await lab.cli(h2, 'status', '--all')).stdout).toContain('compared with the log, and are equal.');
 });
 
 variant('a snapshot that no other member confirmed does not hide a wrong value', async () => {

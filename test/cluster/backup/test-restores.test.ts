@@ -81,7 +81,14 @@ test('a test restore that etcd panics in aborts the restore with the words of et
     code: 'SNAPSHOT_HASH_MISMATCH',
     message: expect.stringContaining('panic') as string,
   });
-  const hurried = await scene.lab.cli(h3, 'restore', 'plan', '--discard-current', '--no-test-restore');
+  const hurried = await scene.lab.cli(
+    h3,
+    'restore',
+    'plan',
+    '--discard-current',
+    '--no-test-restore',
+    '--verbose',
+  );
   expect(hurried.stdout).toContain(id);
   expect(hurried.stdout).toMatch(/test restore +NONE [(]--no-test-restore[)]/);
   expect(hurried.stdout).toContain('! No test restore runs (--no-test-restore)');

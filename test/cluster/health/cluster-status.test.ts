@@ -27,7 +27,13 @@ import { readPageEvent } from './page-events.ts';
 
 /** Waits until the page has this headline, and checks that `lifeboat status --all` has the same text. */
 async function expectStatus(scene: Scene, host: LabHost, headline: string): Promise<ClusterStatus> {
-  await expect.poll(async () => (await readPageEvent(host)).headline, PATIENT).toContain(headline);
+  // What is in progress can end between the two readings.
+  await expect
+    .poll(async () => {
+      const { headline: shown, inProgress } = await readPageEvent(host);
+      return inProgress === undefined ? shown : inProgress.join();
+    }, PATIENT)
+    .toContain(headline);
   const { stdout, exitCode } = await scene.lab.cli(host, 'status', '--all');
   const page = clusterStatusText(await readPageEvent(host), (style, text) =>
     style === 'command' ? advised(host, text) : text,
@@ -37,7 +43,6 @@ async function expectStatus(scene: Scene, host: LabHost, headline: string): Prom
   expect(exitCode).toBe(0);
   const [table = ''] = stdout.split('\n\n').slice(1);
   for (const line of table.split('\n')) expect(line.length).toBeLessThan(81);
-  expect(table).toContain(RELEASE);
   return await readPageEvent(host);
 }
 
@@ -68,6 +73,7 @@ test('the page and `status --all` show the same in each situation, with the next
   await save(scene, h1);
 
   const healthy = await expectStatus(scene, h1, 'The cluster works: 3 of 3 members serve.');
+  expect((await lab.cli(h1, 'status', '--all', '--verbose')).stdout).toContain(RELEASE);
   expect(healthy.proposals).toMatchObject([{ action: 'nothing' }]);
   expect(healthy.timeline).toMatchObject([
     { hours: 1, snapshots: 1, failed: 0, restores: 0 },
@@ -79,7 +85,7 @@ test('the page and `status --all` show the same in each situation, with the next
   expect(degraded).toMatchObject({
     hosts: [{ agent: 'h1' }, { agent: 'h2' }],
     silent: [{ agent: 'h3' }],
-    proposals: [{ action: 'start', hosts: ['h3'], command: 'lifeboat doctor' }],
+    proposals: [{ action: 'start', hosts: ['h3'], what: expect.stringContaining('switch it on') as string }],
   });
 
   const withoutH3 = await plan(scene, h1, '--discard-current', '--without', 'h3');

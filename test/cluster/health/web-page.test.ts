@@ -104,24 +104,24 @@ test.skipIf(whyNoBrowser !== undefined)(
     await lab.stopAgent(h3, 'SIGTERM');
     await expectShown(windows, 'one-host-down', 'warning', {
       '#summary': '2 of 3',
-      '#next': 'lifeboat doctor',
+      '#next': 'Bring h3 back',
+    });
+    await lab.stopAgent(h2, 'SIGTERM');
+    await expectShown(windows, 'two-hosts-off', 'down', {
+      '#summary': 'h1 runs without quorum at revision',
+      '#next .step:first-of-type': 'lifeboat snapshot save',
     });
     for (const { page } of windows) {
       await page.keyboard.press('Tab');
       await page.keyboard.press('Enter');
       await page.getByRole('button', { name: 'Copied' }).waitFor();
-      expect(await page.evaluate('navigator.clipboard.readText()')).toBe('lifeboat doctor');
+      expect(await page.evaluate('navigator.clipboard.readText()')).toBe('lifeboat snapshot save');
     }
-    await lab.stopAgent(h2, 'SIGTERM');
-    for (const { page } of windows)
-      await expect.poll(() => page.getByRole('button', { name: 'Copied' }).count(), PATIENT).toBe(0);
-    await expectShown(windows, 'two-hosts-off', 'down', {
-      '#summary': 'h1 runs without quorum at revision',
-      '#next .step:first-of-type': 'lifeboat snapshot save',
-    });
     await save(scene, h1);
     await Promise.all([lab.startAgent(h2), lab.startAgent(h3)]);
     await lab.untilHealthy();
+    for (const { page } of windows)
+      await expect.poll(() => page.getByRole('button', { name: 'Copied' }).count(), PATIENT).toBe(0);
 
     await flags.waitsOnNewData(h2).set();
     runUnwatched(scene, h1, await plan(scene, h1, '--discard-current'));

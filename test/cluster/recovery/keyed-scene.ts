@@ -1,13 +1,15 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { ClusterStatus } from '../../../src/formats/status/cluster-status.ts';
 import { doctorReport } from '../../../src/formats/status/doctor-report.ts';
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import type { KnownAgent } from '../../../src/host/identity/known-agents.ts';
 import { readIdentity, writeAgents } from '../../../src/host/identity/own-identity.ts';
+import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import type { LabHost, LabOptions } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
-import { openScene, PATIENT, type Scene } from '../restore-scene.ts';
+import { openScene, PATIENT, putKeys, threeOf, type Scene } from '../restore-scene.ts';
 
 interface KeyedOptions extends Omit<LabOptions, 'directory' | 'configure' | 'started'> {
   /** Returns the numbers of the members in `--initial-cluster` of a host. Default: the first three. */
@@ -46,6 +48,36 @@ export async function startTogether({ lab }: Scene, hosts: readonly LabHost[]): 
   const agents = (await Promise.all(hosts.map(makeKey))).flat();
   for (const host of hosts) await writeAgents(identityOf(host).stateDir, agents);
   await Promise.all(hosts.map((host) => lab.startAgent(host)));
+}
+
+/** Starts h1 to h3, writes keys, and waits until h1 knows the member of each agent. */
+export async function startCluster(scene: Scene): Promise<void> {
+  const hosts = threeOf(scene);
+  await startTogether(scene, hosts);
+  await scene.lab.untilHealthy();
+  await putKeys(hosts[0], 300);
+  const known = async (): Promise<string[]> => {
+    const text = await readFile(join(identityOf(hosts[0]).stateDir, 'lineage.json'), 'utf8').catch(
+      () => '{}',
+    );
+    const { peers = {}, members = [] } = JSON.parse(text) as { peers?: object; members?: unknown[] };
+    return members.length === 0 ? [] : Object.keys(peers).sort();
+  };
+  await expect.poll(known, PATIENT).toEqual(['h2', 'h3']);
+}
+
+export async function joinThrough(
+  { lab }: Scene,
+  inviter: LabHost,
+  host: LabHost,
+  replaceKey = false,
+): Promise<void> {
+  const permission = { name: host.name, replaceKey, requestedBy: 'test' };
+  const { address, token } = await lab.ask(inviter, 'mesh.invite', permission);
+  await makeKey(host);
+  const { stateDir, ...self } = identityOf(host);
+  await joinCluster({ address, token, self, stateDir, signal: new AbortController().signal });
+  await lab.startAgent(host);
 }
 
 /** Stops the agent and etcd, and removes the files of both. */

@@ -27,7 +27,7 @@ test('a restore that turns authentication off says so, and a copy of the member 
   await killForGood(scene);
 
   const { stdout } = await lab.cli(h1, 'restore', 'plan');
-  expect(stdout).toMatch(/No keys, but `auth enable` .authentication is off.*users: 1 now, 0 in/);
+  expect(stdout).toMatch(/no keys, but `auth enable` .authentication is off.*users: 1 now, 0 in/);
   expect(stdout).toContain('--from-member h1');
   const copied = await plan(scene, h1, '--from-member', '--skip-hash-check', '--reason', 'users');
   expect(copied.decided.snapshot.authEnabled).toBe(true);

@@ -5,7 +5,6 @@ import { expect, test } from 'vitest';
 import { walDirOf } from '../../../src/etcd/data-directory/paths.ts';
 import { hasLog } from '../../../src/etcd/wal/records/wal-entries.ts';
 import { readIdentity, writeAgents } from '../../../src/host/identity/own-identity.ts';
-import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
@@ -26,42 +25,14 @@ import {
 } from '../restore-scene.ts';
 import {
   failedChecks,
+  joinThrough,
   loseDisk,
   makeKey,
   openKeyedScene,
+  startCluster,
   startTogether,
   untilRecommended,
 } from './keyed-scene.ts';
-
-/** Starts h1 to h3, writes keys, and waits until h1 knows the member of each agent. */
-async function startCluster(scene: Scene): Promise<void> {
-  const hosts = threeOf(scene);
-  await startTogether(scene, hosts);
-  await scene.lab.untilHealthy();
-  await putKeys(hosts[0], 300);
-  const known = async (): Promise<string[]> => {
-    const text = await readFile(join(identityOf(hosts[0]).stateDir, 'lineage.json'), 'utf8').catch(
-      () => '{}',
-    );
-    const { peers = {}, members = [] } = JSON.parse(text) as { peers?: object; members?: unknown[] };
-    return members.length === 0 ? [] : Object.keys(peers).sort();
-  };
-  await expect.poll(known, PATIENT).toEqual(['h2', 'h3']);
-}
-
-async function joinThrough(
-  { lab }: Scene,
-  inviter: LabHost,
-  host: LabHost,
-  replaceKey = false,
-): Promise<void> {
-  const permission = { name: host.name, replaceKey, requestedBy: 'test' };
-  const { address, token } = await lab.ask(inviter, 'mesh.invite', permission);
-  await makeKey(host);
-  const { stateDir, ...self } = identityOf(host);
-  await joinCluster({ address, token, self, stateDir, signal: new AbortController().signal });
-  await lab.startAgent(host);
-}
 
 /** Types a recommended command. */
 async function type({ lab }: Scene, host: LabHost, command: string, ...more: string[]): Promise<string> {
@@ -242,8 +213,7 @@ variant('an empty cluster of two new hosts does not outvote the last host with d
   const command = 'lifeboat restore plan --without h2 --without h3 --discard-current';
   await untilRecommended(scene, h1, [
     'lifeboat snapshot save',
-    'lifeboat doctor',
-    'lifeboat doctor',
+    expect.stringMatching(/^bring h2 and h3 back/) as string,
     command,
   ]);
   const made = await plan(scene, h1, ...command.split(' ').slice(3));

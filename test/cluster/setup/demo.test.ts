@@ -44,7 +44,7 @@ variant(
     const { exitCode, all } = await startDemo(place.path, '--verbose');
 
     expect({ exitCode, all }).toMatchObject({ exitCode: 0 });
-    expect(all).toContain('What will be lost');
+    expect(all).toMatch(/loses +nothing written before/);
     expect(all).toContain('$ etcdctl endpoint hashkv --cluster');
     expect(await leftIn(place.path)).toEqual([]);
   },

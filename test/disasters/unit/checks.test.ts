@@ -46,8 +46,7 @@ describe('the end of a restore', () => {
 });
 
 describe('the loss in a plan', () => {
-  const saying = (line: string): string =>
-    `Restore plan\n\nWhat will be lost\n  ${line}\n\nHosts (3)\n  h1  unknown`;
+  const saying = (line: string): string => `Restore plan\n\nloses   ${line}\nchecks  unknown`;
   const exact = { lostRevisions: 5, lostAtMost: 5, warnings: [] };
   const good: PlanOutcome = {
     measured: exact,
@@ -61,6 +60,11 @@ describe('the loss in a plan', () => {
     measured: { lostRevisions: 3, lossUnknown: 'h3 is off', warnings: [] },
     text: saying('At least 3 revisions'),
   };
+  const until = (atMs: number) => ({
+    measured: { lossUnknown: 'h3 is off', completeUntil: new Date(atMs).toISOString(), warnings: [] },
+    text: saying('nothing written before then. Later writes are unknown, and can be lost'),
+    truth: { atLeast: 1, atMost: 1, firstMs: 1000 },
+  });
   const range = { measured: { ...exact, lostAtMost: 6 }, areAllLogsReadable: true };
   const warned = { isAccessLost: true, measured: { ...exact, warnings: ['Changes of users are lost.'] } };
   test.each<Row<PlanOutcome>>([
@@ -71,6 +75,8 @@ describe('the loss in a plan', () => {
     ['a lower bound passes', bound, []],
     ['a lower bound must be called one', { ...bound, text: saying('3 revisions') }, [2]],
     ['readable logs need an exact loss', { ...bound, areAllLogsReadable: true }, [2]],
+    ['a later write can be lost', until(999), []],
+    ['no write before the stated time may be lost', until(1001), [2]],
     ['a range is not exact', range, [2]],
     ['a write without an answer allows a range', { ...range, truth: { atLeast: 5, atMost: 6 } }, []],
     ['lost users need a warning', { isAccessLost: true }, [2]],
@@ -78,7 +84,7 @@ describe('the loss in a plan', () => {
     ['a warning about users passes', warned, []],
     [
       'the text must not contradict the warning',
-      { ...warned, text: saying('Nothing: the snapshot has all writes') },
+      { ...warned, text: saying('nothing: the snapshot has all writes') },
       [2],
     ],
   ])('%s', (_, change, violated) => {

@@ -9,7 +9,6 @@ import {
   PLAN_HASH,
   sampleManifest,
   sampleStatus,
-  sampleUndo,
   sampleView,
 } from '../../support/control-samples.ts';
 import { personAtTerminal } from '../../support/person-at-terminal.ts';
@@ -83,16 +82,6 @@ const setAside: ControlResult<'restore.clean'> = {
 
 // No handler changes anything: a change before the answer would be an internal error.
 test.each<[args: string, question: string, handlers: Partial<ControlHandlers>, above: string[]]>([
-  [
-    `restore undo ${OPERATION}`,
-    'type the plan hash, 3f2a91c4',
-    answering('restore.undo.plan', sampleUndo()),
-    [
-      `action  Return to the data from before restore ${OPERATION}, for good`,
-      'hosts   h1, h2, h3',
-      'lost    6 revisions',
-    ],
-  ],
   [
     'restore accept --without h3',
     'Continue?',

@@ -109,10 +109,7 @@ test.skipIf(noTerminal).each(['cols 100 rows 50', 'cols 0 rows 0'])(
 
     expect(exitCode).toBe(0);
     expect(confirmed).toEqual([PLAN_HASH]);
-    expect(screen).toContain('29 revisions: everything written after revision 1,234');
-    expect(screen).toMatch(
-      /\naction {2}Stop etcd, and restore snapshot abc123, taken .* ago\r?\nhosts {3}h1, h2, h3\r?\nlost {4}29 revisions\r?\n/,
-    );
+    expect(screen).toMatch(/\nloses +29 revisions: the writes after 2026-11-23 14:30:00 UTC/);
     expect(screen).toContain('finished');
   },
 );
@@ -146,8 +143,8 @@ test.skipIf(noTerminal)(
 
     expect(exitCode).toBe(0);
     expect(asked).toEqual([{ operation: OPERATION, without: ['h3'] }, PLAN_HASH]);
-    expect(screen).toContain(`6 revisions: everything written since ${OPERATION} finished`);
-    expect(screen).toContain('has quorum; this undo stops it');
+    expect(screen).toContain('6 revisions: the writes since the restore finished');
+    expect(screen).toContain('The cluster has quorum, and this stops it');
   },
 );
 

@@ -155,7 +155,7 @@ test('the tables of a restore fit on a terminal with long host names', () => {
   expect(widest(tableOf(planText(restore, plain)))).toBeLessThanOrEqual(80);
   expect(widest(tableOf(planText(undo, plain)))).toBeLessThanOrEqual(80);
   expect(widest(operationBlock(running, NOW, plain))).toBeLessThanOrEqual(80);
-  expect(widest(operationText(finished, NOW, plain))).toBeLessThanOrEqual(80);
+  expect(widest(operationText(finished, NOW, { paint: plain, isVerbose: true }))).toBeLessThanOrEqual(80);
 });
 
 test('the audit log fits on a terminal, and has one line for each entry elsewhere', () => {

@@ -11,7 +11,7 @@ test('a finished restore shows its result, the old data and the next commands', 
     next: [`lifeboat restore clean ${OPERATION}`, 'lifeboat status'],
   });
 
-  expect(operationText(view, NOW, plain).join('\n')).toMatchInlineSnapshot(`
+  expect(operationText(view, NOW, { paint: plain, isVerbose: true }).join('\n')).toMatchInlineSnapshot(`
     "20261123T150000Z-a1b2c3  finished  41 s  coordinator h1
       AGENT  PHASE     STEP  BYTES
       h1     finished
@@ -50,14 +50,15 @@ test('a stuck restore shows the cause for each host and the next command', () =>
       : { ...host, phase: 'started' as const, step: 'start-etcd', bytes: 10, totalBytes: 20 },
   );
 
-  expect(operationText({ ...view, hosts }, NOW, plain).join('\n')).toMatchInlineSnapshot(`
+  expect(operationText({ ...view, hosts }, NOW, { paint: plain, isVerbose: true }).join('\n'))
+    .toMatchInlineSnapshot(`
     "20261123T150000Z-a1b2c3  stuck  1m 0s  coordinator h1
       AGENT  PHASE                    STEP              BYTES
       h1     started                  start-etcd  10 B / 20 B
       h2     started                  start-etcd  10 B / 20 B
       h3     preparing (unreachable)
       h3: ETCD_START_FAILED: exit status 1
-      gate: h3 has not been asked
+      check: h3 has not been asked
       cause     PEER_UNREACHABLE: h3 has not answered since 15:01:30
       snapshot  20261123T143000Z-h1-r1234-abc123
       size      25.0 MiB
@@ -69,7 +70,10 @@ test('a stuck restore shows the cause for each host and the next command', () =>
 
 test('shows the next step for the cause of an aborted restore', () => {
   const textOf = (code: string, phase: 'aborted' | 'stuck') =>
-    operationText(sampleView({ phase, failure: { code, message: 'why' } }), NOW, plain).join('\n');
+    operationText(sampleView({ phase, failure: { code, message: 'why' } }), NOW, {
+      paint: plain,
+      isVerbose: true,
+    }).join('\n');
   expect(textOf('RESTORE_LOGIN_REJECTED', 'aborted')).toMatch(/hint +A restored cluster has the users/);
   expect(textOf('RESTORE_ABORTED', 'aborted')).not.toContain('hint');
   expect(textOf('RESTORE_LOGIN_REJECTED', 'stuck')).not.toContain('hint');

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { describeLoss, planNextStep, planText } from '../../../src/cli/restore/plan-text.ts';
+import { describeLoss } from '../../../src/cli/restore/plan-loss.ts';
+import { planNextStep, planText } from '../../../src/cli/restore/plan-text.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
 import { samplePlan } from '../../support/control-samples.ts';
 
@@ -28,7 +29,7 @@ test('a plan shows the snapshot, the loss, the paths of old data and the next co
       stored on  h1, h2
 
     What will be lost
-      29 revisions: everything written after revision 1,234 (h3 is at revision 1,263).
+      29 revisions: the writes after 2026-11-23 14:30:00 UTC (revision 1,234)
 
     Hosts (3)
       AGENT  FOUND    REVISION  ETCD
@@ -118,7 +119,7 @@ test('a plan shows all dead hosts, overrides and warnings', () => {
       hash check  skipped, because: the copy is all that is left
 
     What will be lost
-      Unknown: everything written after revision 1,234, and every write until etcd is stopped. No known data is newer.
+      the writes after 2026-11-23 14:30:00 UTC (revision 1,234), if there are any, and every write until etcd is stopped. How much is unknown: no member could be read
 
     Hosts (1)
       AGENT  FOUND    REVISION  ETCD
@@ -140,7 +141,7 @@ test('a plan shows all dead hosts, overrides and warnings', () => {
       replaces  cluster cdf818194e3a8c32
       without   h2, declared dead by you. The plan is refused if https://10.0.0.2:2380 or https://10.0.0.2:2379 responds
       without   h3, declared dead by you
-      alarm     NOSPACE on member 8e9e05c52164694d, from the snapshot: will be cleared
+      alarm     NOSPACE on member 8e9e05c52164694d, in the restored data: will be cleared
       allowed   discard the current data; use a snapshot from another cluster
 
     Warnings
@@ -151,7 +152,7 @@ test('a plan shows all dead hosts, overrides and warnings', () => {
   `);
 });
 
-test('a plan lists other actions first, but not for a cluster that needs none', () => {
+test('a plan lists other actions, but not for a cluster that needs none', () => {
   const textWith = (action: 'nothing' | 'start'): string =>
     rendered(
       samplePlan({
@@ -173,21 +174,28 @@ test('a plan sets nothing aside on a host without data', () => {
   expect(text).not.toContain('member.before');
 });
 
+const AFTER = 'the writes after 2026-11-23 14:30:00 UTC (revision 1,234)';
+const AS_NEW = { newest: { agent: 'h1', revision: 1234 }, lossUnknown: 'h3 is off' };
+
 test.each([
-  [{ lostRevisions: 0, lostAtMost: 0 }, 'Nothing: the snapshot has all writes'],
-  [{ lostRevisions: 1, lostAtMost: 1 }, '1 revision: everything written after revision 1,234'],
-  [{ lostRevisions: 170, lostAtMost: 172 }, '170 to 172 revisions: everything written after'],
-  [{ lostRevisions: 5, lossUnknown: 'h3 is unreachable' }, 'At least 5 revisions: everything written after'],
+  [{ lostRevisions: 0, lostAtMost: 0 }, ['nothing: the snapshot has all writes']],
+  [{ lostRevisions: 1, lostAtMost: 1 }, [`1 revision: ${AFTER}`]],
+  [{ lostRevisions: 170, lostAtMost: 172 }, [`170 to 172 revisions: ${AFTER}`]],
   [
-    { lostRevisions: 0, lossUnknown: 'h3 is unreachable' },
-    'Unknown: everything written after revision 1,234',
+    { lostRevisions: 5, lossUnknown: 'h3 is off' },
+    [`at least 5 revisions: ${AFTER}`, 'more can be lost: h3 is off'],
   ],
-])('a plan with the loss %j states: %s', (loss, text) => {
+  [AS_NEW, [`${AFTER}, if there are any. How much is unknown: h3 is off`]],
+  [
+    { ...AS_NEW, completeUntil: '2026-11-23T14:59:13.900Z' },
+    [
+      'nothing written before 2026-11-23 14:59:13 UTC (46 s ago). Later writes are unknown, and can be lost: h3 is off',
+    ],
+  ],
+])('a plan with the loss %j states it', (loss, lines) => {
   const { measured, ...plan } = samplePlan();
   const { lostRevisions: _known, lostAtMost: _most, ...others } = measured;
-  const lines = describeLoss({ ...plan, measured: { ...others, ...loss } });
-  expect(lines[0]).toContain(text);
-  expect(lines.slice(1)).toEqual('lossUnknown' in loss ? ['More can be lost: h3 is unreachable.'] : []);
+  expect(describeLoss({ ...plan, measured: { ...others, ...loss } })).toEqual(lines);
 });
 
 test('a plan names the host of the test restore, or why there is none', () => {
@@ -221,14 +229,14 @@ test.each([
         { prefix: '/config/', keys: 3, example: '/config/a' },
       ],
     },
-    'Lost: changes to 170 keys below /app, 3 below /config, 12 elsewhere',
+    'changes to 170 keys below /app, 3 below /config, 12 elsewhere',
   ],
   [
     { keys: 1, isAtLeast: true, groups: [{ prefix: '', keys: 1, example: 'a' }] },
-    'Lost: changes to at least 1 key such as a',
+    'changes to at least 1 key such as a',
   ],
-  [{ keys: 0, isAtLeast: true, groups: [] }, 'Lost: unknown keys'],
-  [{ unknown: 'h3: no data' }, 'Lost: unknown keys, because they could not be read: h3: no data'],
+  [{ keys: 0, isAtLeast: true, groups: [] }, 'unknown keys'],
+  [{ unknown: 'h3: no data' }, 'unknown keys, because they could not be read: h3: no data'],
 ])('the plan names the keys that will be lost: %j', (lostKeys, expected) => {
   const plan = samplePlan();
   const measured = { ...plan.measured, lostKeys };
@@ -239,6 +247,6 @@ test('a plan from another history does not claim that no data is newer', () => {
   const { measured, ...plan } = samplePlan();
   const { lostRevisions: _known, lostAtMost: _most, ...others } = measured;
   expect(describeLoss({ ...plan, measured: others })[0]).toMatch(
-    /^Unknown: all present data that the snapshot lacks \(\w+ is at revision/,
+    /^all present data that the snapshot lacks\. How much is unknown/,
   );
 });

@@ -1,13 +1,14 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { formatAge } from '../../../src/base/text/age.ts';
+import { formatTime } from '../../../src/base/text/moment-text.ts';
 import type { Clock } from '../../../src/base/time/clock.ts';
 import { TransferRate } from '../../../src/base/time/transfer-rate.ts';
 import { LiveBlock } from '../../../src/cli/terminal/live-block.ts';
 import { markColours } from '../../../src/cli/terminal/printable.ts';
 import { progressLine } from '../../../src/cli/terminal/progress-line.ts';
 import { openProgressDisplay } from '../../../src/cli/terminal/progress.ts';
-import { formatClockTime, formatTime } from '../../../src/cli/terminal/times.ts';
+import { formatClockTime } from '../../../src/cli/terminal/times.ts';
 import { readWritten } from '../../support/etcd/read-written.ts';
 
 const MIB = 2 ** 20;

@@ -2,10 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { afterEach, expect, test, vi } from 'vitest';
 import { formatAge, formatRoughAge } from '../../../src/base/text/age.ts';
 import { momentText } from '../../../src/base/text/moment-text.ts';
+import { formatTime } from '../../../src/base/text/moment-text.ts';
 import { compactTime } from '../../../src/base/text/units.ts';
 import { formatLocalTime, givenMomentMs } from '../../../src/cli/terminal/given-moment.ts';
 import { givenDurationMs, givenTimeMs } from '../../../src/cli/terminal/option-values.ts';
-import { formatClockTime, formatTime } from '../../../src/cli/terminal/times.ts';
+import { formatClockTime } from '../../../src/cli/terminal/times.ts';
 
 const NOW_MS = Date.parse('2027-01-02T12:20:00Z');
 const RECENT_MS = NOW_MS - 210_000;

@@ -19,6 +19,7 @@ export class ChainUpload {
   /** Since when this host has had something that the store lacks, while the store got nothing. */
   waitingSinceMs: number | undefined;
   completeAtMs: number | undefined;
+  hasFailedBase = false;
   /** The last result of `findMemberWithheld`: why the log must stay on this host, if it must. */
   verdict: { readonly withheld: Withheld | undefined; readonly atMs: number } | undefined;
   readonly #archive: Pick<LogArchive, 'blocksAfter'>;

@@ -52,8 +52,12 @@ export function keepStoredBase(context: BaseContext, uploader: LogUploader): Rep
       return uploader.state.hasBase ? STEP_MS : 'skipped';
     try {
       await findOrStoreBase(context, need, signal);
+      need.upload.hasFailedBase = false;
       uploader.tellPeers(need.upload, signal);
       return STEP_MS;
+    } catch (error) {
+      need.upload.hasFailedBase = true;
+      throw error;
     } finally {
       need.nextAtMs = clock.now() + backoffMs(need.attempts++, RETRY);
     }

@@ -33,6 +33,8 @@ export interface LogUploadState {
   readonly completeAtMs?: number | undefined;
   /** Whether the store has a copy from which a replay reaches the end. Missing while that is unknown. */
   readonly hasBase?: boolean | undefined;
+  /** The last attempt of this host to store a base has failed. */
+  readonly hasFailedBase?: boolean | undefined;
   readonly withheld?: Withheld | undefined;
   /** Why the last attempt of this host failed, as `CODE: message`. `sinceMs`: the first failure in a row. */
   readonly problem?: { readonly message: string; readonly sinceMs: number } | undefined;

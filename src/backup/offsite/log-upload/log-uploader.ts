@@ -74,7 +74,7 @@ export class LogUploader implements LogUploads {
     const upload = this.current;
     const withheld = findStoreWithheld(this.#context) ?? upload?.verdict?.withheld;
     if (withheld !== undefined || upload === undefined) return { withheld };
-    return { ...describe(upload), problem: this.#problem };
+    return { ...describe(upload), problem: this.#problem, hasFailedBase: upload.hasFailedBase };
   }
 
   get inSession(): InSession {

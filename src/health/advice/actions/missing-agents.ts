@@ -1,4 +1,6 @@
-import { inviteAgainCommand, inviteAgainText } from '../../../base/errors/key-mismatch.ts';
+import { inviteAgainCommand, type KeyMismatch } from '../../../base/errors/key-mismatch.ts';
+import { withoutRawText } from '../../../base/text/raw-text.ts';
+import { formatList } from '../../../base/text/units.ts';
 import {
   hasNothing,
   type ClusterEvidence,
@@ -58,7 +60,8 @@ export function recoverHosts(silent: readonly SilentHost[], hosts: readonly Host
       silent.findIndex((other) => other.mismatch?.reinstalled === mismatch.reinstalled) === index,
   );
   const others = silent.filter(({ mismatch }) => mismatch === undefined);
-  return [...mismatched, ...others].map((host) => recoverHost(host, inviterOf({ hosts, silent })));
+  const absent = others.length === 0 ? [] : [bringBack(others, inviterOf({ hosts, silent }))];
+  return [...mismatched.flatMap(({ mismatch }) => (mismatch ? [joinAgain(mismatch)] : [])), ...absent];
 }
 
 /** Returns an agent that the others know. `undefined` if hosts do not join with a token. */
@@ -68,26 +71,34 @@ function inviterOf({ hosts, silent }: Evidence): string | undefined {
   return (hosts.find((host) => !hasNothing(host)) ?? refusing ?? hosts[0])?.agent;
 }
 
-function recoverHost({ agent, message, mismatch }: SilentHost, inviter: string | undefined): Advice {
-  if (mismatch !== undefined) {
-    const { reinstalled, knownBy } = mismatch;
-    return {
-      action: 'start',
-      hosts: [knownBy],
-      what: `${reinstalled} was reinstalled, and must join again: ${knownBy} does not know its key. Run this on ${knownBy}, and the line that it prints on ${reinstalled}`,
-      command: { name: 'invite', arg: reinstalled, options: { '--replace-key': true } },
-    };
-  }
-  const lostDisk =
-    inviter === undefined
-      ? ''
-      : ` If it lost its disk, install the package there. ${inviteAgainText({ reinstalled: agent, knownBy: inviter })}. A new host in its place joins in the same way, with \`lifeboat invite\`.`;
+function joinAgain({ reinstalled, knownBy }: KeyMismatch): Advice {
   return {
     action: 'start',
-    hosts: [agent],
-    what: `repair ${agent} or check which data it still has: its agent is unreachable (${message}).${lostDisk} ${lostDisk === '' ? 'Run' : 'Otherwise run'} this on ${agent}`,
-    command: { name: 'doctor' },
+    hosts: [knownBy],
+    what: `${reinstalled} was reinstalled, and must join again: ${knownBy} does not know its key. Run this on ${knownBy}, and the line that it prints on ${reinstalled}`,
+    command: { name: 'invite', arg: reinstalled, options: { '--replace-key': true } },
   };
+}
+
+/** Has no command, because nobody can type one on a host that is off. */
+function bringBack(absent: readonly SilentHost[], inviter: string | undefined): Advice {
+  const hosts = absent.map(({ agent }) => agent);
+  const causes = [...new Set(absent.map(causeOf))].join('; ');
+  const [them, their] = hosts.length === 1 ? ['it', 'its agent'] : ['them', 'their agents'];
+  const invites = hosts.map((name) => `\`${inviteAgainCommand(name)}\``).join(' and ');
+  const newDisk = inviter === undefined ? '' : `. For new disks, run ${invites} on ${inviter}`;
+  return {
+    action: 'start',
+    hosts,
+    what: `bring ${formatList(hosts)} back (${causes}): switch ${them} on, and check ${their} and the network. If the disks are whole, nothing is lost${newDisk}`,
+  };
+}
+
+/** The messages of all hosts begin with their names and URLs, and often end alike. */
+function causeOf({ agent, message }: SilentHost): string {
+  return withoutRawText(message)
+    .replace(`not connected to ${agent}: `, '')
+    .replace(/^\S+ at \S+: /, '');
 }
 
 function usesTokens(hosts: readonly HostEvidence[]): boolean {

@@ -79,7 +79,6 @@ function chooseCluster(
       hosts: agents,
       loss: 'the data that you give up',
       what,
-      command: { name: 'status', options: { '--all': true } },
     };
   }
   const state = 'value' in quorum && quorum.value ? 'also has quorum' : 'has no quorum';

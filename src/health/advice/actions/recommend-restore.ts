@@ -1,6 +1,7 @@
 import type { SnapshotPosition } from '../../../backup/histories/ancestry.ts';
 import { baseOf } from '../../../backup/points/point-bases.ts';
 import { shownHash } from '../../../base/text/shown-hash.ts';
+import { formatList } from '../../../base/text/units.ts';
 import type { RestorePlan } from '../../../formats/recovery/plan.ts';
 import { disputeOfMember, disputeOfSnapshot } from '../../../formats/snapshot/member-dispute.ts';
 import { isPointSnapshot } from '../../../formats/snapshot/point-snapshot.ts';
@@ -34,7 +35,9 @@ export function recommendPlan(evidence: ClusterEvidence, present: ClusterAssessm
       what: 'find out what a restore would do and lose; this changes nothing',
       command: planWith(nextPlanOptions(assessment, assumed)),
     };
-  const condition = lost.length === 0 ? undefined : `if ${lost.join(' and ')} cannot be repaired`;
+  const are = lost.length === 1 ? 'is' : 'are';
+  const condition =
+    lost.length === 0 ? undefined : `only if ${formatList(lost)} ${are} off for good, and not just cut off`;
   return [{ ...proposal, condition }];
 }
 
@@ -52,8 +55,9 @@ function restoreNewest(evidence: ClusterEvidence, assessment: ClusterAssessment)
     action: 'restore',
     hosts: hosts.map(({ agent }) => agent),
     ...(loss?.lostRevisions === undefined ? {} : { lostRevisions: loss.lostRevisions }),
-    what: 'restore the newest point of the log. The command shows its plan and its loss first',
-    loss: loss === undefined ? 'the writes that did not reach the log' : lossText(loss),
+    what: 'restore the newest data. The command shows its plan first',
+    loss:
+      host === undefined || loss === undefined ? 'the writes that the log lacks' : copyLossText(host, loss),
     command: { name: 'restore run', options },
   };
 }
@@ -83,12 +87,21 @@ export function saveFirst(
       what: isStreamable
         ? `save a snapshot of ${agent} first (revision ${newest.revision}). Run this on ${agent}, then \`${commandText(planWith(options))}\``
         : `copy the data of ${agent} first (revision ${newest.revision}), and restore from it`,
-      loss: lossText(loss),
+      loss: copyLossText(host, loss),
       command: isStreamable
         ? { name: 'snapshot save' }
         : planWith({ ...options, ...memberOptions(agent, 'newest data') }),
     },
   ];
+}
+
+const OTHER_DATA = 'the hosts also have data of another cluster';
+
+function copyLossText({ agent }: HostEvidence, loss: MeasuredLoss): string {
+  const { lossUnknown = OTHER_DATA } = loss;
+  return lossUnknown === OTHER_DATA
+    ? lossText(loss)
+    : `the writes that ${agent} lacks, if any (${lossUnknown})`;
 }
 
 /** The copy has the whole log of the member. */
@@ -97,8 +110,8 @@ function lossOfCopy(
   { atMost, revision }: NewestData,
   { otherData }: ClusterAssessment,
 ): MeasuredLoss {
+  if (otherData.length > 0) return { lossUnknown: OTHER_DATA };
   if ('unknown' in atMost) return { lossUnknown: atMost.unknown };
-  if (otherData.length > 0) return { lossUnknown: 'the hosts also have data of another cluster' };
   const saved = Math.max(revision, data?.revisionAtMost ?? 0);
   return { lostRevisions: 0, lostAtMost: Math.max(0, atMost.value - saved) };
 }

@@ -6,7 +6,7 @@ export interface Advice extends Pick<Proposal, 'action' | 'what' | 'lostRevision
   readonly hosts?: readonly string[];
   readonly loss?: string;
   readonly command?: NextCommand | undefined;
-  /** For example `if h3 cannot be repaired`. */
+  /** For example `only if h3 is off for good`. */
   readonly condition?: string | undefined;
 }
 

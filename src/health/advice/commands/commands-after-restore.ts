@@ -6,8 +6,8 @@ import type { NextCommand } from '../../../formats/status/next-command.ts';
 import type { Successor } from '../../history/successors.ts';
 import { planWith } from './commands.ts';
 
-const UNDO_NOTE = 'if the cluster is not good; returns to the set-aside data and loses all later writes';
-const CLEAN_NOTE = 'on each host, after you checked the cluster; deletes the set-aside data';
+const UNDO_NOTE = 'if the cluster is not good; returns to the old data, and loses later writes';
+const CLEAN_NOTE = 'on each host, after you checked the cluster; deletes the old data';
 
 /** Returns the command that plans an aborted or rolled back operation anew. */
 export function commandAfterFailure({ decided }: OperationPlan): NextCommand {

@@ -9,10 +9,7 @@ import { agentsOf, type KnownProblem, type ReportingHost } from './problem-facts
 type Host = Pick<ReportingHost, 'agent' | 'backups' | 'log'>;
 
 const LOOK_AGAIN = commandText({ name: 'doctor', options: { '--all': true } });
-const MENDS = {
-  what: 'Find out what changed the files. The agent mends this by itself. To see whether it has',
-  command: LOOK_AGAIN,
-};
+const MENDS = { what: 'The agent repairs this by itself. Afterwards, find out what changed the files' };
 const FIX = { what: 'Fix the cause, and check again', command: LOOK_AGAIN };
 
 interface Kind {

@@ -2,6 +2,7 @@ import type { HostSummary } from '../../../formats/status/cluster-status.ts';
 import { commandText } from '../../../formats/status/next-command.ts';
 import type { RepairStep } from '../../../formats/status/problem.ts';
 import { servingHosts, type ClusterEvidence } from '../../assessment/members/evidence.ts';
+import { isStoreUpdating } from '../../assessment/protection/store-update.ts';
 import { knowsOffsiteCopy } from '../../assessment/protection/writes-at-risk.ts';
 import { SAVE_COMMAND } from '../commands/commands.ts';
 import { findProblems, mostUrgentFirst } from './find-problems.ts';
@@ -30,10 +31,11 @@ export function findClusterProblems(
     );
   // That problem says the same, and has the steps that work.
   const onlyReads = hosts.some(({ offsite }) => offsite?.isReadOnly === true);
+  const isExplained = onlyReads || isStoreUpdating(hosts) || summaries.some(knowsOffsiteCopy);
   return mostUrgentFirst([
     ...findProblems({ hosts, isComplete }),
     ...unreported,
-    ...(onlyReads || summaries.some(knowsOffsiteCopy) ? [] : [noOffsiteCopy(hosts)]),
+    ...(isExplained ? [] : [noOffsiteCopy(hosts)]),
   ]);
 }
 

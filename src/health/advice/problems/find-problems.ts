@@ -3,7 +3,7 @@ import type { HostVitals } from '../../../formats/status/host-vitals.ts';
 import { commandText } from '../../../formats/status/next-command.ts';
 import { PROBLEM_IDS, type RepairStep } from '../../../formats/status/problem.ts';
 import { strayText } from '../../assessment/members/find-strays.ts';
-import { memberOptions, planWith, REJOIN_COMMAND, STATUS_COMMAND } from '../commands/commands.ts';
+import { memberOptions, planWith, REJOIN_COMMAND } from '../commands/commands.ts';
 import { isAboutLostData } from '../stopped-etcd/describe-fence.ts';
 import { backupProblems } from './backup-problems.ts';
 import { corruptAlarm, disagreeingMembers } from './corruption-problems.ts';
@@ -94,15 +94,14 @@ function twoClusters({ hosts }: ProblemFacts): KnownProblem[] {
 function servingStrays({ hosts }: ProblemFacts): KnownProblem[] {
   return hosts
     .filter(({ conflict }) => conflict?.state === 'rival' && isAboutLostData(conflict))
+    .filter(({ member }) => member !== undefined)
     .map(({ agent }) => ({
       id: 'two-clusters',
       severity: 'critical',
       title: `etcd on ${agent} serves a cluster without your data`,
       found: `${strayText(agent)}. The agent stops it as soon as a majority of the hosts confirms this`,
       hosts: [agent],
-      steps: [
-        { what: 'Keep clients away from this host, and follow the next step', command: STATUS_COMMAND },
-      ],
+      steps: [{ what: 'Keep clients away from this host' }],
     }));
 }
 

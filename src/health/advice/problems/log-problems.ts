@@ -1,17 +1,19 @@
 import { commandText } from '../../../formats/status/next-command.ts';
 import type { RepairStep } from '../../../formats/status/problem.ts';
+import { quorumOfMember } from '../../assessment/members/member-quorum.ts';
+import { isStoreUpdating } from '../../assessment/protection/store-update.ts';
 import { riskText } from '../../assessment/protection/writes-at-risk.ts';
 import { SAVE_COMMAND } from '../commands/commands.ts';
 import { agentsOf, type KnownProblem, type ReportingHost } from './problem-facts.ts';
 
-type Host = Pick<ReportingHost, 'agent' | 'log' | 'atRisk'>;
+type Host = Pick<ReportingHost, 'agent' | 'log' | 'atRisk' | 'storeUpdate' | 'member'>;
 
 const PASSWORDS = {
   why: 'The log of etcd 3.4 contains passwords, and `encryptTo` is `none`',
   what: 'Set `snapshots.offsite.encryptTo` on each host: see docs/offsite.md',
 };
 const UNSIGNED = {
-  why: 'A restore uses only signed pieces, and this host has neither `mesh.tls` nor `mesh.secretFile`',
+  why: 'A restore uses only a signed log, and this host has neither `mesh.tls` nor `mesh.secretFile`',
   what: 'Set one of them, reload the agent, and add its files to the recovery kit: see docs/offsite.md',
 };
 
@@ -63,8 +65,8 @@ function noBase(hosts: readonly Host[]): KnownProblem[] {
     {
       id: 'log-no-base',
       severity: 'warning',
-      title: 'The log has no base',
-      found: `No ${here.length > 0 ? `snapshot on ${reporting.join(', ')}` : 'off-site copy'} fits the newest pieces, so a restore cannot use them`,
+      title: 'The log needs a newer snapshot',
+      found: `No ${here.length > 0 ? `snapshot on ${reporting.join(', ')}` : 'off-site copy'} fits the newest part of the log, so a restore cannot use that part`,
       hosts: reporting,
       steps: [saveOn(host, 'Take a snapshot'), ...(offsite.length > 0 ? [push] : [])],
     },
@@ -85,7 +87,7 @@ function notOffsite(hosts: readonly Host[]): KnownProblem[] {
           what: 'Find the host whose uploads fail',
           command: commandText({ name: 'doctor', options: { '--all': true } }),
         }
-      : { what: 'Fix the cause. The agent then uploads the missing pieces by itself' };
+      : { what: 'Fix the cause. The agent then uploads what is missing by itself' };
   return [
     {
       id: 'log-not-offsite',
@@ -103,10 +105,14 @@ function notOffsite(hosts: readonly Host[]): KnownProblem[] {
 
 /** Returns the hosts that follow the log and find too few of its writes in the store, unless one knows better. */
 function lateHosts(hosts: readonly Host[]): Host[] {
-  const measuring = hosts.filter(
-    ({ log, atRisk }) =>
-      log?.notFollowed === undefined && atRisk?.seconds !== undefined && atRisk.hasHole !== true,
-  );
+  if (isStoreUpdating(hosts)) return [];
+  // Without quorum, the time since the last upload grows although no client writes.
+  const measuring = hosts
+    .filter(({ member }) => quorumOfMember(member) !== 'no')
+    .filter(
+      ({ log, atRisk }) =>
+        log?.notFollowed === undefined && atRisk?.seconds !== undefined && atRisk.hasHole !== true,
+    );
   const isLate = ({ atRisk }: Host): boolean => (atRisk?.seconds ?? 0) > (atRisk?.limitSeconds ?? Infinity);
   return measuring.every(isLate) ? measuring : [];
 }
@@ -138,7 +144,7 @@ function failedProof({ agent, log }: Host): KnownProblem[] {
       found: `Do not rely on the times between the two snapshots that were compared at ${at}: ${message}`,
       hosts: [agent],
       steps: [
-        saveOn(agent, 'Take a snapshot. Later times then do not need the earlier pieces'),
+        saveOn(agent, 'Take a snapshot. Later times then do not need the earlier log'),
         saveOn(agent, 'After some more writes, take another one'),
         {
           what: 'Prove the log between the two',

@@ -1,7 +1,6 @@
 import type { HostVitals, MemberVitals } from '../../../formats/status/host-vitals.ts';
 import type { StatusProblem, ProblemId, RepairStep } from '../../../formats/status/problem.ts';
 import { quorumOfMember } from '../../assessment/members/member-quorum.ts';
-import { STATUS_COMMAND } from '../commands/commands.ts';
 import { etcdctlCommand } from '../commands/etcdctl-command.ts';
 
 export type ReportingHost = HostVitals & { readonly agent: string };
@@ -37,6 +36,5 @@ export const PATIENTLY = '--command-timeout=10m';
 
 /** Replaces a repair whose commands would time out. */
 export const NEEDS_QUORUM: RepairStep = {
-  what: 'The repair needs a member with quorum. Bring it back first. Then this command shows the repair',
-  command: STATUS_COMMAND,
+  what: 'The repair needs a member with quorum. Bring it back first. Then the status shows the repair',
 };

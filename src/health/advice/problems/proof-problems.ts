@@ -36,9 +36,10 @@ export function proofProblems({ agent: host, proof }: Host): KnownProblem[] {
 
 /** Returns a sentence about a proof that needs no repair. */
 export function proofText(agent: string, { outcome, message, repair }: RestoreProof): string | undefined {
-  const subject = `The proof of the restore on ${agent}`;
   if (repair !== undefined) return undefined;
-  if (outcome === 'failed') return `${subject} found differences, which are repaired or accepted.`;
-  if (outcome === 'running') return `${subject} still runs: ${message}.`;
-  return outcome === 'passed' ? `${subject} passed.` : `${subject} could not be made: ${message}.`;
+  if (outcome === 'running') return `${agent} is comparing the restored values with the log: ${message}.`;
+  if (outcome === 'passed') return 'The restored values were compared with the log, and are equal.';
+  return outcome === 'failed'
+    ? 'Some restored values differed from the log. You have repaired or accepted them.'
+    : `${agent} could not compare the restored values with the log: ${message}.`;
 }

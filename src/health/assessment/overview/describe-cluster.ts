@@ -7,7 +7,7 @@ export interface HostDescription {
   readonly agent: string;
   readonly member: string;
   readonly revision: string;
-  /** The ages of the newest verified snapshot, of the newest booted one, and of the newest off-site data. */
+  /** The ages of the newest verified snapshot, of the last test restore, and of the newest off-site data. */
   readonly verified: string;
   readonly booted: string;
   readonly offsite: string;
@@ -17,7 +17,10 @@ export interface HostDescription {
 }
 
 /** Describes each host, sorted by name. Pure, and free of Node: the page runs it in the browser. */
-export function describeHosts({ hosts, silent, proposals }: ClusterStatus, nowMs: number): HostDescription[] {
+export function describeHosts(
+  { hosts, silent, proposals, awaited = [] }: ClusterStatus,
+  nowMs: number,
+): HostDescription[] {
   const unreachable = { revision: '-', verified: '-', booted: '-', offsite: '-' };
   return [
     ...hosts.map((host) => describeHost(host, nowMs)),
@@ -33,7 +36,9 @@ export function describeHosts({ hosts, silent, proposals }: ClusterStatus, nowMs
       const own = proposals.find(
         ({ hosts: [first, ...others] }) => first === host.agent && others.length === 0,
       );
-      return own?.command === undefined ? host : { ...host, next: own.command };
+      return own?.command === undefined || awaited.includes(host.agent)
+        ? host
+        : { ...host, next: own.command };
     });
 }
 
@@ -53,7 +58,7 @@ function describeHost(host: ClusterStatus['hosts'][number], nowMs: number): Host
     member: host.isWiped === true && member !== 'fenced' ? 'wiped' : member,
     revision: revision === undefined ? '-' : formatCount(revision),
     verified: age(newestVerifiedAt, 'verified'),
-    booted: age(newestBootedAt, 'booted'),
+    booted: age(host.testedAt ?? newestBootedAt, 'booted'),
     offsite: age(offsiteDataAt, 'offsite', '-'),
     release: host.release ?? '-',
   };

@@ -42,6 +42,9 @@ export function viewOf(seen: LocalState): OperationView {
   const { plan, own, gate } = seen;
   const { operation } = plan.decided;
   const { coordinator, phase, reports, epoch, failure, without } = progressOf(seen);
+  const hosts = plan.decided.hosts.map(({ agent }) =>
+    withoutUndoneData(hostView(agent, reports[agent], coordinator), seen.place),
+  );
   return {
     operation,
     role: coordinator === undefined ? 'participant' : 'coordinator',
@@ -52,9 +55,7 @@ export function viewOf(seen: LocalState): OperationView {
     startedAt: seen.openedAt,
     ...sourceOf(plan.decided),
     ...decisionsOf(own),
-    hosts: plan.decided.hosts.map(({ agent }) =>
-      withoutUndoneData(hostView(agent, reports[agent], coordinator), seen.place),
-    ),
+    hosts,
     gate: [...(gate?.status ?? [])],
     ...withoutAbsent({
       endedAt: seen.endedAt,
@@ -65,6 +66,7 @@ export function viewOf(seen: LocalState): OperationView {
       lostRevisions: plan.measured.lostRevisions,
       lostAtMost: plan.measured.lostAtMost,
       lossUnknown: plan.measured.lossUnknown,
+      completeUntil: plan.measured.completeUntil,
       lostAuth: lossOfPlan(plan.measured).lostAuth,
       ...downtimeOf(reports, gate?.servingSinceMs),
       apiDowntimeMs: apiDowntimeOf(plan, coordinator),
@@ -78,9 +80,13 @@ export function viewOf(seen: LocalState): OperationView {
         plan,
         hasControlPlane: own.apiServer !== undefined,
         ...withoutAbsent(waitingOf(seen)),
-      }),
+      }).filter(({ name }) => name !== 'restore clean' || hosts.some(hasOldData)),
     ),
   };
+}
+
+function hasOldData({ setAside = [] }: HostView): boolean {
+  return setAside.length > 0;
 }
 
 function waitingOf({ coordinator, coordinatorSilentMs, noProgressMs, journalProblem, place }: LocalState) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { describeLoss } from '../../../../src/cli/restore/plan-text.ts';
+import { describeLoss } from '../../../../src/cli/restore/plan-loss.ts';
 import type { HostFacts } from '../../../../src/formats/recovery/host-facts.ts';
 import { MADE_FOR_POINT } from '../../../../src/formats/snapshot/point-snapshot.ts';
 import { recommendActions } from '../../../../src/health/advice/actions/recommend-actions.ts';
@@ -7,78 +7,17 @@ import { assessCluster } from '../../../../src/health/assessment/assess-cluster.
 import { lossOfStoppedCluster } from '../../../../src/health/assessment/loss/loss-of-stopped-cluster.ts';
 import { mayFenceStray, witnessesAgainst } from '../../../../src/health/assessment/members/find-strays.ts';
 import { mayFenceRefilled } from '../../../../src/health/assessment/members/member-logs.ts';
-import { decidePlan } from '../../../../src/recovery/restore/plan/plan-restore.ts';
 import { sampleManifest } from '../../../support/sample-manifest.ts';
-
-const CLUSTER = '00000000000000aa';
-const GIB = 2 ** 30;
-const SNAPSHOT = sampleManifest({ revision: 100, clusterId: CLUSTER, consistentIndex: 110 });
-const AUTH = { enabled: false, revision: 1, users: 0, roles: 0, digest: 'a'.repeat(64) };
-
-type Data = NonNullable<HostFacts['data']>;
-
-const members = [1, 2, 3].map((number) => ({
-  id: `000000000000000${number}`,
-  name: `m${number}`,
-  peerUrls: [`http://10.0.0.${number}:2380`],
-  clientUrls: [`http://10.0.0.${number}:2379`],
-}));
-
-function wiped(number: number): HostFacts {
-  return {
-    agent: `h${number}`,
-    memberName: `m${number}`,
-    peerUrls: [`http://10.0.0.${number}:2380`],
-    journalId: `00000000-0000-4000-8000-00000000000${number}`,
-    release: '0.2.0',
-    dataDir: '/var/lib/etcd',
-    dataFreeBytes: GIB,
-    snapshotFreeBytes: GIB,
-    sharedFileSystem: true,
-    problems: [],
-    found: 'absent',
-    clusterId: CLUSTER,
-    knownMembers: members,
-    generations: [],
-    snapshots: [SNAPSHOT],
-    snapshotAuth: [{ id: SNAPSHOT.id, auth: AUTH }],
-  };
-}
-
-function stopped(number: number, revision: number, changes: Partial<Data> = {}): HostFacts {
-  const data = {
-    clusterId: CLUSTER,
-    memberId: `000000000000000${number}`,
-    members,
-    auth: AUTH,
-    revision,
-    revisionAtMost: revision,
-    committedRevision: revision,
-    lastTerm: 2,
-    lastIndex: revision + 10,
-    firstIndex: 0,
-    origin: 'first',
-    ...changes,
-  };
-  return { ...wiped(number), found: 'stopped', clusterId: data.clusterId, memberId: data.memberId, data };
-}
-
-function planOf(facts: HostFacts[], without: string[] = []) {
-  const flags = { skipHashCheck: false, discardCurrent: false, allowForeign: false, disarmAlarms: false };
-  return decidePlan(
-    { ...flags, snapshot: 'latest', without },
-    {
-      coordinator: 'h1',
-      operation: '20261123T150000Z-a1b2c3',
-      clusterToken: 'lifeboat-5d41402abc4b2a76',
-      nowMs: 0,
-      agents: ['h1', 'h2', 'h3'],
-      facts,
-      openUrls: [],
-      silent: without.map((agent) => ({ agent, message: 'no route' })),
-    },
-  );
-}
+import {
+  AUTH,
+  CLUSTER,
+  members,
+  planOf,
+  SNAPSHOT,
+  stopped,
+  wiped,
+  type Data,
+} from '../../../support/etcd/three-hosts.ts';
 
 function lossOf(facts: HostFacts[], without: string[] = []): string {
   return describeLoss(planOf(facts, without)).join(' ');
@@ -90,7 +29,7 @@ function actionsOf(hosts: HostFacts[]): string[] {
 }
 
 test('the logs of a majority show that nothing is lost', () => {
-  expect(lossOf([stopped(1, 100), stopped(2, 100), wiped(3)])).toMatch(/^Nothing/);
+  expect(lossOf([stopped(1, 100), stopped(2, 100), wiped(3)])).toMatch(/^nothing:/);
 });
 
 test.each<[string, number, Partial<Data>]>([
@@ -100,15 +39,15 @@ test.each<[string, number, Partial<Data>]>([
   ['it has a later term, but fewer writes', 3, { origin: undefined, lastTerm: 9 }],
 ])('the log of a wiped member is no witness, and no reason to start it: %s', (_case, revision, changes) => {
   const facts = [stopped(1, 105), stopped(2, revision, changes), stopped(3, revision, changes)];
-  expect(lossOf(facts)).toMatch(/^At least 5 revisions.*h2: its log does not have the history/);
+  expect(lossOf(facts)).toMatch(/^at least 5 revisions.*h2: its log does not have the history/);
   expect(actionsOf(facts)).toEqual(['restore']);
 });
 
 test('a young log is no witness for a cluster that has long removed its first segment', () => {
   const old = stopped(1, 100, { origin: undefined, firstIndex: 90, lastTerm: 7 });
-  expect(lossOf([old, stopped(2, 3), stopped(3, 3)])).toMatch(/^Unknown/);
+  expect(lossOf([old, stopped(2, 3), stopped(3, 3)])).toMatch(/How much is unknown/);
   expect(actionsOf([old, stopped(2, 3), wiped(3)])[0]).toBe('start');
-  expect(lossOf([old, stopped(2, 95), wiped(3)])).toMatch(/^Nothing/);
+  expect(lossOf([old, stopped(2, 95), wiped(3)])).toMatch(/^nothing:/);
 });
 
 test('hosts that started empty with another token do not outvote the survivor', () => {
@@ -125,7 +64,7 @@ test('entries that only one of all logs has were never committed', () => {
     lostRevisions: 10,
     lostAtMost: 30,
   });
-  expect(lossOf([leader, wiped(2), wiped(3)])).toMatch(/^At least 10 revisions/);
+  expect(lossOf([leader, wiped(2), wiped(3)])).toMatch(/^at least 10 revisions/);
 });
 
 test('an entry in the logs of a majority is committed, although no member knows it yet', () => {
@@ -139,7 +78,7 @@ test('a survivor is saved first, even if its last write is not known to be commi
 
 test('a log that was written without fsync proves nothing', () => {
   const facts = [stopped(1, 100), { ...stopped(2, 100), skipsFsync: true }, wiped(3)];
-  expect(lossOf(facts)).toMatch(/^Unknown.*h2: with --unsafe-no-fsync/);
+  expect(lossOf(facts)).toMatch(/How much is unknown.*h2: with --unsafe-no-fsync/);
   const evidence = { hosts: facts, silent: [], openUrls: [], declaredDead: [] };
   const [start] = recommendActions(evidence, assessCluster(evidence), undefined);
   expect(start?.loss).toContain('--unsafe-no-fsync');
@@ -151,7 +90,7 @@ test.each<[string, Partial<Data>, string]>([
   ['a change that only the log has', { authIndex: 112 }, 'at the end of the log'],
 ])('%s is a loss without a revision, and a reason to save the member first', (_case, changes, text) => {
   const facts = [1, 2].map((number) => stopped(number, 100, { ...changes, lastIndex: 112 }));
-  expect(lossOf([...facts, wiped(3)])).toMatch(new RegExp(`^No keys, but .*${text}`));
+  expect(lossOf([...facts, wiped(3)])).toMatch(new RegExp(`^no keys, but .*${text}`));
   expect(actionsOf([...facts, wiped(3)])).toEqual(['start', 'restore']);
 });
 
@@ -163,7 +102,7 @@ test('a member that is behind the snapshot has no users that a restore loses', (
 test('the writes of another cluster on a host are part of the loss', () => {
   const other = stopped(3, 500, { clusterId: '00000000000000bb' });
   expect(lossOf([stopped(1, 100), stopped(2, 100), other])).toMatch(
-    /^Unknown.*h3 has revision 500 of cluster 00000000000000bb/,
+    /How much is unknown.*h3 has revision 500 of cluster 00000000000000bb/,
   );
 });
 
@@ -345,8 +284,7 @@ test.each([CLUSTER, '00000000000000bb'])(
 
 test('a stray whose peers are silent first asks for them, and discards nothing', () => {
   expect(commandsOf([stray()], ['h2', 'h3'])).toEqual([
-    'lifeboat doctor',
-    'lifeboat doctor',
+    undefined,
     'lifeboat restore plan --without h2 --without h3',
   ]);
 });

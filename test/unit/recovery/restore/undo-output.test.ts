@@ -98,10 +98,8 @@ test('the text of an undo plan shows the lost data, where it is kept, and hosts 
   const { memberId: _, revision: __, ...named } = third;
   const vacated = { ...named, action: 'vacate', why: 'its disk was lost' } as const;
   const text = planText(sampleUndo({ hosts: [first, second, vacated] }), (_style, words) => words).join('\n');
-  expect(text).toContain(
-    `6 revisions: everything written since ${OPERATION} finished (h1 is at revision 1,240).`,
-  );
-  expect(text).toContain(`set aside as member.before-${operation}, not deleted`);
+  expect(text).toContain('6 revisions: the writes since the restore finished, at 2026-11-23 15:01:41 UTC');
+  expect(text).toContain(`kept as /var/lib/etcd/member.before-${operation}`);
   expect(text).toMatch(/h3 +running +1,240 +have no member/);
   expect(text).toContain('its disk was lost');
   expect(text).toContain(`/var/lib/etcd/member.before-${OPERATION}, as /var/lib/etcd/member`);

@@ -151,7 +151,7 @@ test('a running member that is newer than the snapshot is saved before the resto
   const [save, restore] = recommend(facts);
   expect(save).toMatchObject({
     what: expect.stringContaining('save a snapshot of h1 first') as string,
-    loss: 'an unknown number of revisions (no data of a member could be read)',
+    loss: 'the writes that h1 lacks, if any (no data of a member could be read)',
   });
   expect(restore?.lostRevisions).toBeGreaterThan(0);
 });

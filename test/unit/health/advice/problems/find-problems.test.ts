@@ -56,7 +56,7 @@ test.each([
 test.each([
   ['NOSPACE after the quota was raised', { alarms: [NOSPACE] }, ['h1:2379 alarm disarm']],
   ['a nearly full database', { sizeBytes: 900_000 }, ['h1:2379 compact --physical 7', 'h1:2379 defrag']],
-  ['NOSPACE without quorum', { alarms: [NOSPACE], hasQuorum: false }, ['lifeboat status --all']],
+  ['NOSPACE without quorum', { alarms: [NOSPACE], hasQuorum: false }, []],
   [
     'CORRUPT for a member that was removed',
     { alarms: [corrupt(9)] },

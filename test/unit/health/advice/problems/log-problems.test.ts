@@ -7,6 +7,7 @@ import { logProblems } from '../../../../../src/health/advice/problems/log-probl
 import { coveredText } from '../../../../../src/health/assessment/protection/covered-text.ts';
 import { mergeCovered } from '../../../../../src/health/assessment/protection/covered-times.ts';
 import { describeLog, type LogFacts } from '../../../../../src/health/assessment/protection/describe-log.ts';
+import { storeUpdateOf } from '../../../../../src/health/assessment/protection/store-update.ts';
 import { checkProblems } from '../../../../../src/health/doctor/checks/problems.ts';
 
 const ms = (seconds: number): number => Date.parse('2026-12-26T17:00:00Z') + seconds * 1000;
@@ -96,6 +97,21 @@ test('a store that is late has one problem, which names the cause if it is known
       steps: [{ command: 'lifeboat snapshot save' }, { command: 'lifeboat snapshot push' }],
     },
   ]);
+});
+
+test('a store that the agents are updating has no problem until that fails or lasts', () => {
+  const updating = (sinceSeconds: number, hasFailed: boolean) => ({
+    ...host('h1', { storeLacksBase: true }, 1800),
+    storeUpdate: storeUpdateOf({ sinceMs: ms(sinceSeconds), hasFailed, sizeBytes: 2 ** 20 }, ms(600)),
+  });
+  expect(idsOf(updating(510, false))).toEqual([]);
+  expect(idsOf(updating(510, false), updating(510, true))).toEqual(['log-no-base']);
+  expect(idsOf(updating(200, false))).toEqual(['log-no-base']);
+});
+
+test('without quorum, the time since the last upload is no problem', () => {
+  const member = { memberId: '1', revision: 2, sizeBytes: 1, alarms: [], hasQuorum: false };
+  expect(idsOf({ ...host('h1', {}, 165), member })).toEqual([]);
 });
 
 test('the covered times begin at a base, and another host can fill a gap', () => {

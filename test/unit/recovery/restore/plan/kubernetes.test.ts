@@ -128,7 +128,7 @@ test('the downtime of the API lasts from the first hold until the last API serve
 test('an API server that did not become ready is named, and no downtime is stated', () => {
   const view = viewAfter(step('hold', 'done', 10), step('await-api-server', 'failed', 200, 'informer-sync'));
   expect(view).not.toHaveProperty('apiDowntimeMs');
-  const text = operationText(view, 0, (_style, plain) => plain).join('\n');
+  const text = operationText(view, 0, { paint: (_style, plain) => plain, isVerbose: false }).join('\n');
   expect(text).toMatch(/did not become ready:\n.*h1: informer-sync/);
 });
 
@@ -137,7 +137,7 @@ test('a dead controlPlaneEndpoint is named, and not blamed on the API server', (
     step('await-api-server', 'done', 20),
     step('await-endpoint', 'failed', 80, 'refused'),
   );
-  const text = operationText(view, 0, (_style, plain) => plain).join('\n');
+  const text = operationText(view, 0, { paint: (_style, plain) => plain, isVerbose: false }).join('\n');
   expect(text).toMatch(/controlPlaneEndpoint did not answer:\n.*h1: refused/);
   expect(text).not.toContain('did not become ready');
 });
