@@ -177,12 +177,12 @@ function joinOptions(config: Config): string[] {
 export function joinText(joins: readonly JoinCommand[], config: Config): string[] {
   const needsCredentials = config.snapshots.offsite?.s3?.credentialsFile !== undefined;
   return [
-    'Install the package on each new host, run its command there, and paste its token when it asks. A token works once, for one hour:',
+    'Run each command on its host, and paste its token when it asks. A new host needs the package first. A token works once, for one hour:',
     ...joins.flatMap(({ address, token, host, from }) => [
       '',
       from === undefined
         ? '  # on any one host: whoever uses this token first is let in'
-        : `  # on ${host ?? 'the new host'}, only from ${from.join(' or ')}`,
+        : `  # on ${host ?? 'the invited host'}, only from ${from.join(' or ')}`,
       `  ${shellCommand(['lifeboat', 'join', address, ...joinOptions(config)])}`,
       ...indent(verbatim([`token: ${token}`])),
     ]),

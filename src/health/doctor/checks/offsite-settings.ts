@@ -1,3 +1,4 @@
+import { formatList } from '../../../base/text/units.ts';
 import type { SettingsFacts } from '../context.ts';
 import { fail, unanswered, warn, type Check } from './check.ts';
 
@@ -30,16 +31,17 @@ export function checkOffsiteSettings(facts: SettingsFacts): Check[] {
 }
 
 function compareHosts({ own, peers, canJoin }: SettingsFacts): Check[] {
-  const advice = (from: string, to: string): string =>
+  // A token is for one host.
+  const advice = (from: string, to: readonly string[]): string =>
     canJoin
-      ? `run \`lifeboat invite\` on ${from}, and the printed command on ${to}`
-      : `copy \`snapshots.offsite\` and its files from ${from} to ${to}, and reload the agent there`;
+      ? `run ${formatList(to.map((agent) => `\`lifeboat invite ${agent}\``))} on ${from}, and each printed command on its host`
+      : `copy \`snapshots.offsite\` and its files from ${from} to ${to.join(' and ')}, and reload the agent there`;
   const hosts = [own, ...peers];
   const source = hosts.find(({ hasStore }) => hasStore)?.agent;
   const without = hosts.filter(({ hasStore }) => !hasStore).map(({ agent }) => agent);
   if (source !== undefined && without.length > 0) {
     const found = `only some hosts have off-site settings. There are none on ${without.join(', ')}`;
-    return [warn(ID, found, `To give them the same settings, ${advice(source, without.join(' and '))}.`)];
+    return [warn(ID, found, `To give them the same settings, ${advice(source, without)}.`)];
   }
   return peers.flatMap(({ agent, hashes }) => {
     if (hashes === undefined) return [];

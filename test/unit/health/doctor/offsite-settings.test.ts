@@ -22,10 +22,17 @@ test('hosts may differ in their files, their proxy and their throttle, and an ea
 });
 
 test('a host without the settings is named on every host, with the way to get them', () => {
-  const advice = /^warn: .* none on h2\. .*run `lifeboat invite` on h1, and the printed command on h2/;
+  const advice =
+    /^warn: .* none on h2\. .*run `lifeboat invite h2` on h1, and each printed command on its host/;
   expect(findings(host('h1', {}), [host('h2')])).toEqual([expect.stringMatching(advice)]);
   expect(findings(host('h2'), [host('h1', {})])).toEqual([expect.stringMatching(advice)]);
   expect(findings(host('h2'), [host('h1', {})], false).join()).toContain('copy `snapshots.offsite`');
+});
+
+test('each host without the settings gets its own token, because a token works once', () => {
+  expect(findings(host('h1', {}), [host('h2'), host('h3')]).join()).toContain(
+    'run `lifeboat invite h2` and `lifeboat invite h3` on h1',
+  );
 });
 
 test('different settings are named by their keys', () => {
