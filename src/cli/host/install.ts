@@ -1,4 +1,5 @@
 import { withoutFinalSlashes } from '../../base/text/final-slashes.ts';
+import { formatCounted } from '../../base/text/units.ts';
 import type { InstalledRecord } from '../../formats/host/installed-record.ts';
 import { checkInstall, carryOutInstall, type AgentOutcome } from '../../host/install/install.ts';
 import { planInstall, type InstallPlan } from '../../host/install/plan-install.ts';
@@ -42,12 +43,14 @@ export async function installOnHost(
   if (options.yes !== true) {
     requirePrompt(session, options.yes, YES_OR_DRY_RUN);
     session.printText(installPlanText(plan, release));
-    const consequences = {
-      action: `Install etcd-lifeboat ${release} in ${prefix}`,
-      hosts: await session.thisHost(),
-      lost: plan.stale.length === 0 ? 'nothing' : `${plan.stale.length} files of another release`,
-    };
-    await confirmChange(session, { consequences, question: 'Install?', yes: false });
+    const removal =
+      plan.stale.length === 0
+        ? ''
+        : `, and remove ${formatCounted(plan.stale.length, 'file')} of another release`;
+    await confirmChange(session, {
+      question: `Install on ${await session.thisHost()}${removal}?`,
+      yes: false,
+    });
   }
   const agent: AgentOutcome = await carryOutInstall(plan, release, signal);
   session.print({ dryRun: false, ...summaryOf(plan, release), agent }, () =>
@@ -106,9 +109,9 @@ function installPlanText(plan: InstallPlan, release: string): string[] {
   const documents = files.filter(({ path }) => isDocument(path));
   const changed = documents.filter(({ change }) => change !== 'same').length;
   const rows = [
-    ...named.map(({ path, change }) => [change, path]),
+    ...named.map(({ path, change }) => [change === 'changed' ? 'replace' : change, path]),
     [changed === 0 ? 'same' : 'new', `${input.prefix}/share/doc/etcd-lifeboat (${documents.length} files)`],
-    ...stale.map((path) => ['removed', path]),
+    ...stale.map((path) => ['remove', path]),
   ];
   return [
     `Install etcd-lifeboat ${release} in ${input.prefix}`,
@@ -124,16 +127,19 @@ function installPlanText(plan: InstallPlan, release: string): string[] {
         ['etcd', `${input.unit} will not start while a restore runs`],
         [
           'configuration',
-          '/etc/etcd-lifeboat, readable by root and the agent only; no file is written there',
+          '/etc/etcd-lifeboat, readable by root and the agent only; no file will be written there',
         ],
-        ['agent', plan.hasSystemd ? AGENT_TEXT : 'systemd is not running: no unit is enabled or started'],
+        [
+          'agent',
+          plan.hasSystemd ? AGENT_TEXT : 'systemd is not running: no unit will be enabled or started',
+        ],
       ]),
     ),
   ];
 }
 
 const AGENT_TEXT =
-  'lifeboat.service is enabled, and started or restarted if /etc/etcd-lifeboat/config.yaml exists';
+  'lifeboat.service will be enabled, and started or restarted if /etc/etcd-lifeboat/config.yaml exists';
 
 const OUTCOMES: Record<AgentOutcome, string> = {
   restarted: 'The agent was restarted.',

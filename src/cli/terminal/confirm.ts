@@ -22,7 +22,8 @@ const PROMPT_MARGIN = 3;
 const END_KEYS: readonly unknown[] = ['\u0004', '\0'];
 
 interface Question {
-  readonly consequences: Consequences;
+  /** Omit it if nothing is lost, and the text above the question says what happens. */
+  readonly consequences?: Consequences;
   readonly question: string;
   /** From `--yes`: do not ask. */
   readonly yes: boolean | undefined;
@@ -39,7 +40,7 @@ export async function confirmChange(
 ): Promise<void> {
   requirePrompt(session, yes);
   if (yes === true) return;
-  showConsequences(session, consequences);
+  if (consequences !== undefined) showConsequences(session, consequences);
   if (!(await askYesOrNo(session, question))) throw notConfirmed();
 }
 
