@@ -122,6 +122,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     const { stdout } = await init('--yes', '--name=second', '--recover=/root/kit.yaml');
     expect(stdout).toContain(`${credentials} is missing`);
     expect(stdout).toContain('lifeboat snapshot fetch --at now');
+    expect(stdout).toContain('The heartbeat is off');
     expect(await host.run('cat', '/var/lib/etcd-lifeboat/identity/agents.pem')).toMatch(/^agent first - 0$/m);
     expect((await host.lifeboat('doctor')).stdout).toContain(`${credentials} does not exist`);
     expect((await init('--yes', '--s3-credentials=/root/s3')).stdout).not.toContain('is missing');

@@ -166,7 +166,9 @@ function created(path: string, made: FirstConfig, { backupsOnly }: ConfigOptions
     throw new AgentError('SETUP_REFUSED', message);
   }
   const config = parseConfig(yaml, path, { identity: FUTURE_IDENTITY });
-  return { path, config, newText: yaml, remarks };
+  const otherMembers = [...made.others, ...made.neighbours].map(({ name }) => name || '(new)');
+  const found = { otherMembers, whyNoTestRestore: draft.testRestore.obstacle };
+  return { path, config, newText: yaml, remarks, found };
 }
 
 function certificatesOf({ surroundings }: Session, { ca, cert, key }: ConfigOptions) {

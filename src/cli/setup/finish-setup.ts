@@ -1,15 +1,16 @@
 import { fetchCommand } from '../../backup/offsite/stored-copies/choose-copy.ts';
+import { pathExists } from '../../base/files/directories.ts';
 import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import { commandText, type NextCommand } from '../../formats/status/next-command.ts';
 import { fetchPointCommand } from '../../health/advice/commands/commands.ts';
 import { readBucketCa } from '../../host/identity/bucket-ca.ts';
 import { formatAgents, FORMER_VERSION } from '../../host/identity/known-agents.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
-import { recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.ts';
+import { isRecoveryFile, recoveryPathOf, recoveryText } from '../../host/identity/recovery-file.ts';
 import { readSigners } from '../../host/identity/signers-file.ts';
 import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
 import { compareFile } from '../../host/install/compare-file.ts';
-import type { InstallFile } from '../../host/install/install-layout.ts';
+import { HEARTBEAT_TIMER_LINK, type InstallFile } from '../../host/install/install-layout.ts';
 import { writeInstallFile } from '../../host/install/write-install-file.ts';
 import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import type { Session } from '../session.ts';
@@ -25,6 +26,8 @@ interface Prepared {
   readonly agent: SetupOutcome;
   /** The other hosts join through this one. */
   readonly isFirst: boolean;
+  /** The operator gave `--offsite`, which sets up only this host. */
+  readonly namesStore: boolean;
 }
 
 const UNKNOWN_NODES =
@@ -33,9 +36,10 @@ const UNKNOWN_NODES =
 /** Does what needs the running agent, and finds the next command. */
 export async function finishSetup(
   session: Session,
-  { chosen, agent, isFirst }: Prepared,
+  prepared: Prepared,
   signal: AbortSignal,
 ): Promise<Omit<SetupResult, 'offsite'>> {
+  const { chosen, agent, isFirst } = prepared;
   const silentPeers = await waitForPeers(session, signal);
   const repair = isFirst ? undefined : await nextAfterJoin(session, signal);
   const snapshot = await takeFirstSnapshot(session, { needsData: repair !== undefined }, signal);
@@ -52,6 +56,8 @@ export async function finishSetup(
     silentPeers,
     otherAgents: [],
     joins: [],
+    offsiteNeededOn: await peersForOffsite(session, prepared),
+    lacksHeartbeat: await lacksHeartbeat(prepared),
     next: [check],
   };
   if (repair !== undefined) return { ...done, reason: repair.reason, next: [repair.command] };
@@ -64,6 +70,21 @@ export async function finishSetup(
   // Another run issues no new tokens.
   if (agent === 'kept') return { ...found, next: [invite, check] };
   return { ...found, joins: await inviteAll(session, withoutAgent, signal) };
+}
+
+/** `chosen.config` has no peers that joined with a token. */
+async function peersForOffsite(session: Session, { namesStore }: Prepared): Promise<string[]> {
+  return namesStore ? (await session.readConfig()).mesh.peers.map(({ name }) => name) : [];
+}
+
+/** The URL of the heartbeat is a secret, so no recovery file has it. Staging needs no heartbeat. */
+async function lacksHeartbeat({ chosen: { path, config, recovered }, agent }: Prepared): Promise<boolean> {
+  const { offsite } = config.snapshots;
+  if (offsite === undefined || offsite.readOnly === true) return false;
+  const replacesLost =
+    recovered !== undefined ||
+    (agent === 'started' && isRecoveryFile(await readInputText(path, MAX_SETTINGS_BYTES)));
+  return replacesLost && !(await pathExists(HEARTBEAT_TIMER_LINK));
 }
 
 /** Podman has a socket only since the start of the agent. `doctor` reports an engine that does not answer. */

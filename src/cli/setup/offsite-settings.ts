@@ -33,6 +33,11 @@ export interface ConfigToWrite {
   readonly newText: string | undefined;
   /** What the operator should check, one sentence each. */
   readonly remarks: readonly string[];
+  /** What a new file does not say in its keys. Missing for an existing file. */
+  readonly found?: {
+    readonly otherMembers: readonly string[];
+    readonly whyNoTestRestore: string | undefined;
+  };
   readonly extraFiles: readonly ExtraFile[];
   /** Files that the off-site store needs. The agent runs without them, and its uploads wait. */
   readonly missingSecrets: readonly { readonly path: string; readonly option: string }[];

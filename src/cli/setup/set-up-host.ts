@@ -1,4 +1,5 @@
 import { AgentError } from '../../base/errors/agent-error.ts';
+import { MAX_SETTINGS_BYTES, readInputText } from '../../base/files/input-file.ts';
 import type { PortableOffsite } from '../../formats/agents/portable-offsite.ts';
 import { readIdentity } from '../../host/identity/own-identity.ts';
 import { carryOutSetup, type SetupOutcome } from '../../host/install/carry-out-setup.ts';
@@ -14,18 +15,20 @@ import { parseAddress } from '../../mesh/invitation/unchecked-connection.ts';
 import { activeRestore } from '../host/active-restore.ts';
 import { Session } from '../session.ts';
 import { confirmChange, requirePrompt, YES_OR_DRY_RUN } from '../terminal/confirm.ts';
+import { changedLines } from './changed-lines.ts';
 import { chooseConfig, type ChosenConfig, type ConfigOptions } from './choose-config.ts';
 import { finishSetup } from './finish-setup.ts';
-import { readBucketCredentials, takeOffsiteSettings } from './offsite-settings.ts';
+import { readBucketCredentials, takeOffsiteSettings, textOf } from './offsite-settings.ts';
 import { askOtherHosts, joinAdvice } from './other-hosts.ts';
 import { prepareIdentity, type JoinArguments } from './prepare-identity.ts';
 import {
+  filesToCompare,
   otherUnitText,
-  resultText,
-  setupText,
-  type OffsiteTakeover,
-  type SetupResult,
-} from './setup-text.ts';
+  setupPlanText,
+  setupQuestion,
+  type PlannedSetup,
+} from './setup-plan-text.ts';
+import { resultText, type OffsiteTakeover, type SetupResult } from './setup-text.ts';
 
 export interface SetupOptions extends ConfigOptions {
   readonly yes?: boolean;
@@ -52,22 +55,25 @@ export async function setUpHost(
   else requireUsable(invitation, chosen);
   const credentials = await credentialsOf(session, chosen, options);
   const plan = await makePlan(session, chosen, signal);
+  const isFirst = invitation === undefined;
+  const setup = { plan, chosen, presentTexts: await readPresentTexts(plan, chosen), isJoin: !isFirst };
   if (options.dryRun === true) {
-    session.print({ dryRun: true, ...summaryOf(plan, chosen) }, () => setupText(plan, chosen));
+    session.print({ dryRun: true, ...summaryOf(plan, chosen) }, () => setupPlanText(setup, true));
     return 0;
   }
   const { userId } = session.surroundings;
   if (setupInstalls(plan)) await checkInstall({ userId, signal, activeRestore: () => activeRestore(signal) });
-  if (setupChangesAnything(plan)) await showAndAsk(session, plan, chosen, options);
+  if (setupChangesAnything(plan)) await showAndAsk(session, setup, options);
   const started = await start(session, { plan, chosen, invitation, credentials }, signal);
-  const isFirst = invitation === undefined;
-  const finished = await finishSetup(sessionFor(session, chosen.path), { ...started, isFirst }, signal);
+  const own = sessionFor(session, chosen.path);
+  const namesStore = options.offsite !== undefined;
+  const finished = await finishSetup(own, { ...started, isFirst, namesStore }, signal);
   const result = { ...finished, ...(started.offsite === undefined ? {} : { offsite: started.offsite }) };
   session.print(
     { dryRun: false, changed: hasChanged(plan, result), ...summaryOf(plan, chosen), ...result },
     () => [
       ...(setupChangesAnything(plan) ? [] : otherUnitText(plan)),
-      ...resultText(result, started.chosen.config),
+      ...resultText(result, started.chosen.config, own.commandPrefix),
     ],
   );
   if (result.snapshot.state !== 'failed') return 0;
@@ -109,11 +115,12 @@ async function start(session: Session, confirmed: Confirmed, signal: AbortSignal
   const complete = await takeOffsiteSettings(chosen, offered, credentials);
   if (complete === chosen) return { chosen, agent };
   const remarks = complete.remarks.slice(chosen.remarks.length);
+  const diff = chosen.found === undefined ? changedLines(await textOf(chosen), await textOf(complete)) : [];
   const second = await makePlan(session, complete, signal);
   const written = second.files.filter(({ change }) => change !== 'same').map(({ path }) => path);
   if (written.length > 0) await carryOutSetup(second, release, () => Promise.resolve(false), signal);
   const outcome = agent === 'kept' && written.length > 0 ? 'restarted' : agent;
-  return { chosen: complete, agent: outcome, offsite: { written, remarks } };
+  return { chosen: complete, agent: outcome, offsite: { written, diff, remarks } };
 }
 
 /** Reads the file only once, because it can be a pipe, and before any change. */
@@ -156,23 +163,20 @@ async function makePlan(
   return await planSetup({ config, configFile: path, newText, extraFiles, programFile }, signal);
 }
 
-async function showAndAsk(
-  session: Session,
-  plan: SetupPlan,
-  chosen: ChosenConfig,
-  { yes }: SetupOptions,
-): Promise<void> {
+/** Leaves out what cannot be read, such as a directory. The plan then names the file without a diff. */
+async function readPresentTexts(plan: SetupPlan, chosen: ChosenConfig): Promise<Map<string, string>> {
+  const texts = new Map<string, string>();
+  for (const { path } of filesToCompare(plan, chosen)) {
+    const text = await readInputText(path, MAX_SETTINGS_BYTES).catch(() => undefined);
+    if (text !== undefined) texts.set(path, text);
+  }
+  return texts;
+}
+
+async function showAndAsk(session: Session, setup: PlannedSetup, { yes }: SetupOptions): Promise<void> {
   requirePrompt(session, yes, YES_OR_DRY_RUN);
-  if (!session.isJson) session.printText(setupText(plan, chosen));
-  await confirmChange(session, {
-    consequences: {
-      action: `Set up the agent with ${chosen.path}`,
-      hosts: await session.thisHost(),
-      lost: 'nothing',
-    },
-    question: 'Write this and start the agent?',
-    yes,
-  });
+  if (!session.isJson) session.printText(setupPlanText(setup, session.isVerbose));
+  await confirmChange(session, { question: setupQuestion(setup.chosen), yes });
 }
 
 /** The agent of an instance has its own socket, which its configuration names. */

@@ -1,21 +1,20 @@
-import { formatBytes, formatCount } from '../../base/text/units.ts';
+import { formatBytes, formatCount, formatList } from '../../base/text/units.ts';
 import type { Config } from '../../host/config/sections/config-schema.ts';
 import type { SetupOutcome } from '../../host/install/carry-out-setup.ts';
-import type { InstallPlan } from '../../host/install/plan-install.ts';
-import type { SetupPlan } from '../../host/install/plan-setup.ts';
-import { configuredKind } from '../../host/supervisor-kinds/configured-kind.ts';
 import { plain } from '../terminal/colour.ts';
 import { commandLines } from '../terminal/command-lines.ts';
-import { verbatim } from '../terminal/printable.ts';
 import { indent } from '../terminal/table.ts';
 import type { ChosenConfig } from './choose-config.ts';
 import type { FirstSnapshot } from './first-snapshot.ts';
 import { joinText, type JoinCommand } from './invite.ts';
 import { joinAdvice } from './other-hosts.ts';
+import { diffText } from './setup-plan-text.ts';
 
 /** What `join` made of the off-site settings of the inviter. */
 export interface OffsiteTakeover {
   readonly written: readonly string[];
+  /** The lines that changed in a configuration that existed before. */
+  readonly diff?: readonly string[];
   /** Why it did not take them over. */
   readonly remarks: readonly string[];
 }
@@ -35,57 +34,13 @@ export interface SetupResult {
   readonly otherAgents: readonly string[];
   /** Commands for the other members of etcd. */
   readonly joins: readonly JoinCommand[];
+  /** Peers that need the settings of `--offsite`, too. They may have them already. */
+  readonly offsiteNeededOn: readonly string[];
+  /** This host takes the place of lost ones, and does not send their heartbeat. */
+  readonly lacksHeartbeat: boolean;
   /** Why `next` is a repair. */
   readonly reason?: string;
   readonly next: readonly string[];
-}
-
-/** Shows each file with its content, and everything else that changes. */
-export function setupText(plan: SetupPlan, { config, path, remarks }: ChosenConfig): string[] {
-  const { account, agentUnit, files, missingDirectories, unreadable } = plan;
-  const { memberName, dataDir } = config.etcd;
-  const { description } = configuredKind(config);
-  return [
-    `etcd: ${description}, member ${memberName}, data in ${dataDir}, user ${config.etcd.owner ?? account.user}`,
-    ...(files.some((file) => file.path === path) ? [] : [`configuration: ${path} (exists)`]),
-    '',
-    ...(plan.installation === undefined ? [] : installationText(plan.installation)),
-    ...files.flatMap(fileText),
-    ...missingDirectories.map((directory) => `new directory ${directory}, for the user ${account.user}`),
-    ...unreadable.map((file) => `${file}: the user ${account.user} may read it`),
-    `${agentUnit}: enabled and started. It then takes and verifies a snapshot.`,
-    ...otherUnitText(plan),
-    ...(remarks.length === 0 ? [] : ['', 'Please check:', ...indent(remarks)]),
-  ];
-}
-
-/** Without this line, the operator would think that npm has upgraded the agent. */
-export function otherUnitText({ otherUnit }: SetupPlan): string[] {
-  if (otherUnit === undefined) return [];
-  return [`${otherUnit} exists and stays. The agent runs the program that it names, not a copy of this one.`];
-}
-
-/** Copies are listed without their content, and documents are only counted. */
-function installationText({ input, files, stale }: InstallPlan): string[] {
-  const copied = files.filter(({ content, change }) => 'source' in content && change !== 'same');
-  const named = copied.filter(({ path }) => !path.includes('/share/doc/'));
-  const documents = copied.length - named.length;
-  const lines = [
-    ...named.map(({ path, content }) => `${path}, from ${'source' in content ? content.source : ''}`),
-    ...(documents === 0 ? [] : [`${input.prefix}/share/doc/etcd-lifeboat (${documents} files)`]),
-  ];
-  return [
-    ...(lines.length === 0 ? [] : ['copies for the agent:', ...indent(lines), '']),
-    ...stale.map((path) => `removed file ${path}`),
-    ...files.filter(({ content }) => 'text' in content).flatMap(fileText),
-  ];
-}
-
-function fileText({ path, change, content, isSecret }: SetupPlan['files'][number]): string[] {
-  if (change === 'same') return [`${path}: no change`];
-  const lines = 'text' in content ? content.text.trimEnd().split('\n') : [];
-  const text = isSecret === true ? ['(secret: only root and the agent can read it)'] : lines;
-  return [`${change === 'new' ? 'new file' : 'changed file'} ${path}:`, ...indent(verbatim(text)), ''];
 }
 
 const AGENT = {
@@ -94,8 +49,11 @@ const AGENT = {
   kept: 'Nothing to change: the agent runs, and starts at boot.',
 };
 
+const NO_HEARTBEAT =
+  'The heartbeat is off: a recovery file does not bring it back. If the lost hosts had one, set it up again after the restore. See "Heartbeat" in docs/monitoring.md.';
+
 /** Shows what was done, and what to do next. */
-export function resultText(result: SetupResult, config: Config): string[] {
+export function resultText(result: SetupResult, config: Config, commandPrefix: string): string[] {
   const { agent, snapshot, recoveryFile, silentPeers, otherAgents, joins, reason, next } = result;
   return [
     AGENT[agent],
@@ -106,16 +64,30 @@ export function resultText(result: SetupResult, config: Config): string[] {
       ({ path, option }) =>
         `${path} is missing, so off-site copies wait. Add it: \`lifeboat init ${option} FILE\``,
     ),
+    ...(result.lacksHeartbeat ? [NO_HEARTBEAT] : []),
     ...obstacleText(result),
     ...(silentPeers.length === 0 ? [] : [`Not connected yet: ${silentPeers.join(', ')}.`]),
     ...(otherAgents.length === 0
       ? []
       : ['', `The agents do not know each other yet: ${joinAdvice(otherAgents)}.`]),
+    ...shareOffsiteText(result.offsiteNeededOn, config, commandPrefix),
     ...(joins.length === 0 ? [] : ['', ...joinText(joins, config)]),
     ...(reason === undefined ? [] : ['', reason]),
     '',
     joins.length === 0 ? 'next' : 'then',
     ...indent(commandLines(next, plain)),
+  ];
+}
+
+function shareOffsiteText(peers: readonly string[], { mesh }: Config, commandPrefix: string): string[] {
+  if (peers.length === 0) return [];
+  const need = `${formatList(peers)} must have these off-site settings, too.`;
+  if (mesh.tls?.isPinned !== true)
+    return ['', `${need} Run \`lifeboat init\` with the same off-site options on each host that lacks them.`];
+  return [
+    '',
+    `${need} For each host that lacks them, run its line here, and the printed command there:`,
+    ...indent(peers.map((peer) => `${commandPrefix} invite ${peer}`)),
   ];
 }
 
@@ -125,9 +97,15 @@ function obstacleText({ whyNoRestore }: SetupResult): string[] {
     : ['', ...`A restore would be refused: ${whyNoRestore}.`.split('\n')];
 }
 
-function takeoverText({ written, remarks }: OffsiteTakeover = { written: [], remarks: [] }): string[] {
+function takeoverText(takeover: OffsiteTakeover | undefined): string[] {
+  if (takeover === undefined) return [];
+  const { written, diff = [], remarks } = takeover;
   if (written.length === 0) return [...remarks];
-  return [`Took over the off-site settings of the inviter: wrote ${written.join(', ')}.`, ...remarks];
+  return [
+    `Took over the off-site settings of the inviter: wrote ${written.join(', ')}.`,
+    ...diffText(diff),
+    ...remarks,
+  ];
 }
 
 function snapshotText(snapshot: FirstSnapshot): string {

@@ -22,6 +22,9 @@ export interface Distribution {
   readonly systemd: ReadonlyMap<string, string>;
 }
 
+/** Exists while the timer of the heartbeat is enabled. */
+export const HEARTBEAT_TIMER_LINK = '/etc/systemd/system/timers.target.wants/lifeboat-heartbeat.timer';
+
 /** The path of the installation record. */
 export function recordPath(prefix: string): string {
   return `${prefix}/lib/etcd-lifeboat/installed.json`;

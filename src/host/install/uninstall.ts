@@ -8,7 +8,7 @@ import { readKubelet } from '../discovery/pods/kubelet.ts';
 import { parkedManifestsIn } from '../discovery/pods/static-pods.ts';
 import { parkedPathOf } from '../supervisor/parked-manifest.ts';
 import { findFilesOfInit } from './files-of-init.ts';
-import { COMPILE_CACHE, recordPath } from './install-layout.ts';
+import { COMPILE_CACHE, HEARTBEAT_TIMER_LINK, recordPath } from './install-layout.ts';
 import { npmPackageOf, prefixOf } from './npm-package.ts';
 import { readRecord } from './plan-install.ts';
 import { hasSystemd, runningAgents, systemctl } from './service-manager.ts';
@@ -57,7 +57,7 @@ export async function checkUninstall(programFile: string, guards: Guards): Promi
 export async function carryOutUninstall(record: InstalledRecord, signal: AbortSignal): Promise<void> {
   const usesSystemd = await hasSystemd();
   if (usesSystemd) await stopAgents(signal);
-  await rm('/etc/systemd/system/timers.target.wants/lifeboat-heartbeat.timer', { force: true });
+  await rm(HEARTBEAT_TIMER_LINK, { force: true });
   const files = record.files.toSorted((a, b) => Number(isUnit(b)) - Number(isUnit(a)));
   for (const path of files) await removeDurably(path);
   await forgetData();

@@ -184,7 +184,7 @@ describe.skipIf(reason !== undefined).each(ENGINES)(`one member in %s${inBracket
       systemctl stop lifeboat; rm /etc/etcd-lifeboat/config.yaml; ${engine} stop etcd; ${engine} rm --force etcd neighbour
       ${engine} create --name etcd ${SETTINGS} ${VOLUME} ${IMAGE}; systemctl start kolla-etcd`);
       await untilServing();
-      expect(await operator.type(host, 'lifeboat init')).toMatch(
+      expect(await operator.type(host, 'lifeboat init --verbose')).toMatch(
         /kind: systemd\s+unit: kolla-etcd.service\s+container:/,
       );
       await operator.type(host, 'lifeboat snapshot save');
