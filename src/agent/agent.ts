@@ -157,6 +157,7 @@ async function openControl(
     socketPath: config.agent.controlSocket,
     ...(config.agent.controlSocketGroup === undefined ? {} : { group: config.agent.controlSocketGroup }),
     handlers: {
+      'agent.last-reload': () => Promise.resolve(options.lastReload()),
       ...snapshotHandlers(parts, (skipUnchanged, client) => backgroundSaves.start(skipUnchanged, client)),
       ...offsiteHandlers(parts),
       ...retentionHandlers(parts),
@@ -279,7 +280,9 @@ function runningWork(
   if (backup.isRunning) return 'a snapshot';
   if (testRestores.isRunning) return 'a test restore';
   if (offsite?.state.running !== undefined) return 'an off-site copy';
-  // Who follows an operation that has stopped can wait for ever.
-  const method = control.runningMethods.find((name) => name !== 'restore.watch');
+  // Who follows an operation that has stopped can wait for ever. Who waits for the reload asks again.
+  const method = control.runningMethods.find(
+    (name) => !['restore.watch', 'agent.last-reload'].includes(name),
+  );
   return method === undefined ? undefined : `the request ${method}`;
 }

@@ -1,6 +1,9 @@
+import { messageOf } from '../base/errors/agent-error.ts';
+import { isJournal } from '../base/log/logger.ts';
 import type { ThreadProgram } from '../base/threads/run-in-thread.ts';
 import { systemClock } from '../base/time/clock.ts';
 import { sleepUnlessAborted } from '../base/time/time-limit.ts';
+import type { LastReload } from '../formats/methods/control.ts';
 import { takeEnvironment } from '../host/config/load/environment.ts';
 import { startAgent, type Agent } from './agent.ts';
 import { disableIncrementalMarking } from './garbage-collection.ts';
@@ -35,18 +38,30 @@ const RELOAD_PAUSE_MS = 3000;
 export async function runAgent({ onReload, ...options }: RunAgentOptions): Promise<number> {
   disableIncrementalMarking();
   const requests = new ReloadRequests(options.signal);
-  const surroundings = { ...options, environment: takeEnvironment(), reload: requests.add };
+  const environment = takeEnvironment();
+  const surroundings = { ...options, environment, reload: requests.add, lastReload: () => requests.last };
   onReload(requests.add);
-  let settings = await ConfigInForce.read({ configFile: options.configFile, clock: systemClock });
+  let settings = await ConfigInForce.read({
+    configFile: options.configFile,
+    clock: systemClock,
+    hasPriorities: isJournal(environment.journalStream),
+  });
   // By default, Node ends the process. One failed task must not end a restore or the snapshots.
   process.on('unhandledRejection', (error) => {
     settings.log.error({ err: error }, 'a background task failed unexpectedly; the agent goes on');
   });
+  // Node then prints the stack as plain text, and ends the process.
+  process.on('uncaughtExceptionMonitor', (error) => {
+    settings.log.error({ err: error }, 'the agent has crashed');
+  });
   let agent = await start(surroundings, settings, false);
   while (await requests.next()) {
-    const found = await settings.readAgain();
+    const { found, problem } = await settings.readAgain();
+    if (found === undefined) requests.end(problem);
     if (found === undefined || !(await closeWhenIdle(agent, settings, requests))) continue;
-    ({ agent, settings } = await startAgain(surroundings, found, settings));
+    const started = await startAgain(surroundings, found, settings);
+    ({ agent, settings } = started);
+    requests.end(started.problem);
     await sleepUnlessAborted(systemClock, RELOAD_PAUSE_MS, options.signal);
   }
   settings.log.info({}, 'agent is stopping');
@@ -69,6 +84,7 @@ async function closeWhenIdle(
   let waitsFor: string | undefined;
   while (!requests.isInterrupted) {
     const work = agent.runningWork();
+    requests.waitFor(work);
     if (work === undefined && (await agent.closeForReload())) return true;
     if (work !== undefined && work !== waitsFor)
       log.info({ waitsFor: work }, 'the new configuration waits for running work');
@@ -87,20 +103,25 @@ async function startAgain(
   surroundings: Surroundings,
   found: ConfigInForce,
   old: ConfigInForce,
-): Promise<{ readonly agent: Agent; readonly settings: ConfigInForce }> {
+): Promise<{ readonly agent: Agent; readonly settings: ConfigInForce; readonly problem?: string }> {
   try {
     return { agent: await start(surroundings, found, true), settings: found };
   } catch (error) {
     if (surroundings.signal.aborted) throw error;
     old.log.error({ err: error }, 'the agent cannot start with the new configuration; the old settings stay');
-    return { agent: await start(surroundings, old, true), settings: old };
+    const problem = `the agent cannot start with the new ones: ${messageOf(error)}`;
+    return { agent: await start(surroundings, old, true), settings: old, problem };
   }
 }
 
-/** Requests to apply a changed configuration. Requests that arrive before `next` count as one. */
+/**
+ * Requests to apply a changed configuration, and the state of the last one. Requests that arrive
+ * before `next` count as one.
+ */
 class ReloadRequests {
   readonly #signal: AbortSignal;
   #isWaiting = false;
+  #last: LastReload = { beganAtMs: 0, state: 'applied' };
   #wake = (): void => undefined;
 
   /** @param signal - Aborted when the agent must stop. */
@@ -116,6 +137,20 @@ class ReloadRequests {
     return this.#isWaiting || this.#signal.aborted;
   }
 
+  get last(): LastReload {
+    return this.#last;
+  }
+
+  waitFor(work: string | undefined): void {
+    this.#last = { beganAtMs: this.#last.beganAtMs, state: 'applying', waitsFor: work };
+  }
+
+  /** @param problem - Why the old settings stay, if they do. */
+  end(problem: string | undefined): void {
+    const state = problem === undefined ? 'applied' : 'refused';
+    this.#last = { beganAtMs: this.#last.beganAtMs, state, problem };
+  }
+
   readonly add = (): void => {
     this.#isWaiting = true;
     this.#wake();
@@ -129,6 +164,7 @@ class ReloadRequests {
       });
     }
     this.#isWaiting = false;
+    this.#last = { beganAtMs: systemClock.now(), state: 'applying' };
     return !this.#signal.aborted;
   }
 }

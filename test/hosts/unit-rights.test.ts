@@ -59,11 +59,28 @@ describe.skipIf(reason !== undefined)(
       const schedule = "snapshots: {schedule: {cron: '0 0 1 1 *'}}";
       await host.shell(`echo "${schedule}" >> /etc/etcd-lifeboat/config.yaml`);
       await host.run('systemctl', 'reload', 'lifeboat');
-      await expect
-        .poll(async () => (await host.ask('status', {}).catch(() => undefined))?.schedule?.next, PATIENT)
-        .toMatch(/-01-01T/);
+      expect((await host.ask('status', {})).schedule?.next).toMatch(/-01-01T/);
       expect(await mainPids(host)).toEqual(pids);
       await writeAgentConfig(member);
+    });
+
+    test('systemctl reload fails if the old settings stay, and journalctl -p warning shows why', async () => {
+      const pids = await mainPids(host);
+      const warnings = (): Promise<string> =>
+        host.run('journalctl', '--unit=lifeboat', '--priority=warning', '--output=cat');
+      await host.shell('echo "nonsense: {}" >> /etc/etcd-lifeboat/config.yaml');
+      const reloaded = await host.try('systemctl', 'reload', 'lifeboat');
+      await host.run('kill', '-HUP', await host.unit('lifeboat', 'MainPID'));
+      try {
+        expect(reloaded.exitCode).not.toBe(0);
+        await expect.poll(warnings, PATIENT).toMatch(/^error CONFIG_INVALID: .*nonsense/m);
+        await expect.poll(warnings, PATIENT).toMatch(/^\{"level":"error".*the old settings stay"\}$/m);
+        expect(await warnings()).not.toContain('"level":"info"');
+        expect(await host.unit('lifeboat', 'ActiveState')).toBe('active');
+        expect(await mainPids(host)).toEqual(pids);
+      } finally {
+        await writeAgentConfig(member);
+      }
     });
 
     test("etcd's user may start, stop and kill the units of etcd, and may do nothing else", async () => {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { validateCron } from '../../backup/schedule/validate-cron.ts';
+import { messageOf } from '../../base/errors/agent-error.ts';
 import { createLogger } from '../../base/log/logger.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import { loadConfig, type ConfigChecks } from '../../host/config/load/load-config.ts';
@@ -16,6 +17,16 @@ export interface ReadConfig {
 interface ConfigFile {
   readonly configFile: string;
   readonly clock: Clock;
+  /** See `createLogger`. */
+  readonly hasPriorities: boolean;
+}
+
+/** Has neither field if the settings of the file are in force. */
+interface ReadAgain {
+  /** New settings. The agent must open its parts again to apply them. */
+  readonly found?: ConfigInForce;
+  /** Why the old settings stay. */
+  readonly problem?: string;
 }
 
 const RESTART = 'systemctl restart lifeboat.service';
@@ -35,7 +46,7 @@ export class ConfigInForce implements ReadConfig {
   /** @throws {AgentError} The errors of `loadConfig`. */
   static async read(file: ConfigFile): Promise<ConfigInForce> {
     const nowMs = file.clock.now();
-    return new ConfigInForce(file, await readConfig(file.configFile, { toleratesMixture: true }), nowMs);
+    return new ConfigInForce(file, await readConfig(file, { toleratesMixture: true }), nowMs);
   }
 
   get config(): Config {
@@ -52,16 +63,16 @@ export class ConfigInForce implements ReadConfig {
   }
 
   /**
-   * Reads the file again. Returns the new settings if the agent must open its parts again to apply them. Applies a new
-   * log level itself. Keeps the old settings if the new ones are invalid or need a restart, and logs why. Never rejects.
+   * Reads the file again. Applies a new log level itself. Keeps the old settings if the new ones
+   * are invalid or need a restart, and logs why. Never rejects.
    */
-  async readAgain(): Promise<ConfigInForce | undefined> {
+  async readAgain(): Promise<ReadAgain> {
     const { config, log } = this.#current;
     const { configFile, clock } = this.#file;
     const nowMs = clock.now();
     try {
       const toleratesMixture = isMixture(config.snapshots.offsite?.encryptTo ?? []);
-      const found = await readConfig(configFile, { toleratesMixture });
+      const found = await readConfig(this.#file, { toleratesMixture });
       const { logLevel } = found.config.agent;
       const changed = changedSections(config, found.config);
       const needRestart = settingsForRestart(config, found.config);
@@ -70,24 +81,28 @@ export class ConfigInForce implements ReadConfig {
           { configFile, needRestart, next: RESTART },
           'read the configuration again, but these changes need a restart; the old settings stay',
         );
-        return undefined;
+        return { problem: `a change of ${needRestart.join(', ')} needs a restart of the agent` };
       }
       if (changed.length > 0) {
         log.info({ configFile, changed }, 'read the configuration again; applying the changed sections');
-        return new ConfigInForce(this.#file, found, nowMs);
+        return { found: new ConfigInForce(this.#file, found, nowMs) };
       }
       log.setLevel(logLevel);
       this.#current = { config: found.config, log };
       this.#readAtMs = nowMs;
       log.info({ configFile, logLevel }, 'read the configuration again');
+      return {};
     } catch (error) {
       log.error({ err: error, configFile }, 'cannot read the configuration again; the old settings stay');
+      return { problem: messageOf(error) };
     }
-    return undefined;
   }
 }
 
-async function readConfig(configFile: string, checks: ConfigChecks): Promise<ReadConfig> {
+async function readConfig(
+  { configFile, hasPriorities }: ConfigFile,
+  checks: ConfigChecks,
+): Promise<ReadConfig> {
   const warnings: string[] = [];
   const config = await loadConfig(configFile, {
     ...checks,
@@ -97,7 +112,7 @@ async function readConfig(configFile: string, checks: ConfigChecks): Promise<Rea
     },
   });
   const { logLevel: level, name } = config.agent;
-  const log = createLogger({ level, name });
+  const log = createLogger({ level, name, hasPriorities });
   for (const warning of warnings) log.warn({ configFile }, warning);
   return { config, log };
 }

@@ -1,3 +1,4 @@
+import { fstatSync } from 'node:fs';
 import { destination, pino, type DestinationStream } from 'pino';
 import { AgentError } from '../errors/agent-error.ts';
 import { escapeControlCharacters } from '../text/control-characters.ts';
@@ -12,9 +13,13 @@ interface LoggerOptions {
   readonly name: string;
   /** Receives one line at a time. Default: stderr. */
   readonly sink?: DestinationStream;
+  /** Begins each line with its priority, such as `<4>`, which journald removes: see `isJournal`. */
+  readonly hasPriorities?: boolean;
 }
 
 const STDERR = 2;
+/** As in syslog(3). */
+const PRIORITIES: Readonly<Record<string, number>> = { debug: 7, info: 6, warn: 4, error: 3 };
 /** Lines wait in memory while stderr is a file on a full disk. Later ones are dropped. */
 const MAX_WAITING_BYTES = 1024 * 1024;
 
@@ -27,6 +32,7 @@ export function createLogger(
 ): Log & { flush(): void; setLevel(level: LogLevel): void } {
   const { sink, flush } =
     options.sink === undefined ? openStderr() : { sink: options.sink, flush: () => undefined };
+  const prefixOf = options.hasPriorities === true ? priorityOf : (): string => '';
   const logger = pino(
     {
       level: options.level,
@@ -37,7 +43,7 @@ export function createLogger(
       // `cleanFields` has already expanded errors. The serializer of pino would drop code and hint.
       serializers: { err: (value: unknown) => value },
       // JSON leaves C1 and the controls of direction as they are, and a log is often read on a terminal.
-      hooks: { streamWrite: (line) => `${escapeControlCharacters(line.trimEnd())}\n` },
+      hooks: { streamWrite: (line) => `${prefixOf(line)}${escapeControlCharacters(line.trimEnd())}\n` },
     },
     sink,
   );
@@ -48,6 +54,23 @@ export function createLogger(
       logger.level = level;
     },
   };
+}
+
+/**
+ * Reports whether stderr goes to journald. The variable alone does not tell, because a process
+ * inherits it also if its output goes to a file or a pipe: see systemd.exec(5).
+ *
+ * @param journalStream - The value of JOURNAL_STREAM: `device:inode`.
+ */
+export function isJournal(journalStream: string | undefined): boolean {
+  // Node opens /dev/null in place of a closed stderr, so this cannot fail.
+  const { dev, ino } = fstatSync(STDERR, { bigint: true });
+  return journalStream === `${dev}:${ino}`;
+}
+
+function priorityOf(line: string): string {
+  const level = /^\{"level":"(\w+)"/.exec(line)?.[1] ?? '';
+  return `<${PRIORITIES[level] ?? 3}>`;
 }
 
 /** Writes synchronously, so that the last lines before a crash are not lost. */

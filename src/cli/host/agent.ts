@@ -2,13 +2,21 @@ import type { Command } from 'commander';
 import { keepYoungGenerationSmall } from '../../agent/garbage-collection.ts';
 import type { RunInSession, Session } from '../session.ts';
 import { interruptedBy } from '../stop-signals.ts';
+import { reloadAgent } from './reload-agent.ts';
 
-/** `lifeboat agent` */
+/** `lifeboat agent`, and the hidden command that its unit runs for a reload. */
 export function addAgentCommand(program: Command, run: RunInSession): void {
   program
     .command('agent')
     .description('Run the agent (normally started by systemd)')
     .action((_options: object, command: Command) => run(command, serve));
+  program
+    .command('agent-reload', { hidden: true })
+    .description('Send SIGHUP to the agent, and wait until the new configuration is in force')
+    .argument('<pid>', 'process ID of the agent')
+    .action((pid: string, _options: object, command: Command) =>
+      run(command, (session) => reloadAgent(session, pid)),
+    );
 }
 
 /**

@@ -231,6 +231,18 @@ const cleanResult = z.object({
   ),
 });
 
+/** What became of the last request to apply a changed configuration. */
+const lastReload = z.object({
+  /** The agent read the file after this time. 0 before the first request. */
+  beganAtMs: z.number(),
+  state: z.enum(['applying', 'applied', 'refused']),
+  /** The work that must end first. */
+  waitsFor: z.string().optional(),
+  /** Why the old settings stay. */
+  problem: z.string().optional(),
+});
+export type LastReload = z.infer<typeof lastReload>;
+
 /** `snapshots-anywhere`: also the newest ones on other hosts. `copies`: the off-site ones. */
 export const idKind = z.enum(['snapshots', 'snapshots-anywhere', 'copies', 'operations']);
 export type IdKind = z.infer<typeof idKind>;
@@ -239,6 +251,7 @@ export type IdKind = z.infer<typeof idKind>;
 export const CONTROL_METHODS = {
   status: { params: noFields, result: agentStatus },
   'agent.name': { params: noFields, result: z.object({ agent: agentName }) },
+  'agent.last-reload': { params: noFields, result: lastReload },
   /** All IDs that the operator can mean with a shortened one. */
   'ids.list': { params: z.strictObject({ of: idKind }), result: z.object({ ids: z.array(z.string()) }) },
   /** The state of all hosts, and the next commands. */

@@ -6,7 +6,8 @@ const MARK = '# Installed by `lifeboat install`; `lifeboat uninstall` removes it
 
 /** Adapts a unit of the agent to the prefix of the program and to the user of etcd. */
 export function agentUnitText(text: string, { prefix, user }: InstallInput): string {
-  return serviceUnitText(replaced(text, '\nUser=etcd\n', `\nUser=${user}\n`), prefix);
+  const withReload = replaced(text, 'ExecReload=/usr/bin/lifeboat ', `ExecReload=${prefix}/bin/lifeboat `);
+  return serviceUnitText(replaced(withReload, '\nUser=etcd\n', `\nUser=${user}\n`), prefix);
 }
 
 /** Adapts a unit to the prefix of the program. */

@@ -149,6 +149,13 @@ test('the command sends the path of a file to an agent of 0.3.0, which takes no 
   expect((await today('snapshot', 'import', path)).stdout).toMatch(/keys +3,000/);
   expect((await today('restore', 'plan', '--file', path, '--discard-current')).stdout).toContain('--confirm');
   expect((await today('snapshot', 'import', '-')).stderr).toContain('systemctl restart lifeboat');
+  // After an upgrade, the new unit reloads the old agent.
+  const reloaded = await today('agent-reload', '--config', host.configFile, `${scene.lab.agentPid(host)}`);
+  expect(reloaded).toMatchObject({
+    exitCode: 0,
+    stderr: expect.stringContaining('earlier release') as string,
+  });
+  await expect.poll(() => scene.lab.agentLog(host), PATIENT).toContain('read the configuration again');
 });
 
 test.each(PEERS)("agents of %s and of this release copy each other's snapshots", async (commit) => {

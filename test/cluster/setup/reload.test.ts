@@ -38,6 +38,15 @@ async function reload({ lab }: Scene, host: LabHost, text: string): Promise<stri
   return await logged();
 }
 
+/** Runs what the unit runs for `systemctl reload`. */
+async function reloadAndWait({ lab }: Scene, host: LabHost): ReturnType<Scene['lab']['cli']> {
+  return await lab.cli(host, 'agent-reload', '--config', host.configFile, `${lab.agentPid(host)}`);
+}
+
+function failed(exitCode: number, cause: string): object {
+  return { exitCode, stderr: expect.stringContaining(cause) as string };
+}
+
 async function connectedPeers({ lab }: Scene, host: LabHost): Promise<string[]> {
   const { peers } = await lab.ask(host, 'status', {});
   return peers.filter(({ state }) => state === 'connected').map(({ name }) => name);
@@ -69,7 +78,7 @@ test('a reload applies a new schedule, new peers and a new address in the same p
   await expect.poll(() => connectedPeers(scene, h2), PATIENT).toEqual(['h1']);
   expect((await lab.ask(h1, 'status', {})).schedule?.next).toMatch(/-01-01T/);
   await configure(h1, { mesh: { peers: [] } });
-  await reload(scene, h1, 'agent is ready');
+  expect(await reloadAndWait(scene, h1)).toEqual({ exitCode: 0, stdout: '', stderr: '' });
   expect((await lab.ask(h1, 'status', {})).peers).toEqual([]);
   for (const [index, host] of scene.hosts.entries())
     expect((await lab.ask(host, 'status', {})).pid).toBe(agents[index]);
@@ -94,16 +103,20 @@ test('a configuration that is invalid, cannot be used or needs a restart changes
 
   await configure(h1, { snapshots: YEARLY, nonsense: {} });
   await reload(scene, h1, 'the old settings stay');
+  expect(await reloadAndWait(scene, h1)).toMatchObject(failed(2, 'nonsense'));
   await expectUnchanged();
 
   await configure(h1, { snapshots: YEARLY, agent: { stateDir: join(h1.directory, 'other') } });
   expect(await reload(scene, h1, 'the old settings stay')).toContain('"needRestart":["agent.stateDir"]');
+  expect(await reloadAndWait(scene, h1)).toMatchObject(failed(1, 'agent.stateDir needs a restart'));
   await expectUnchanged();
 
   // The port is in use, which only shows when the agent listens there.
   await configure(h1, { snapshots: YEARLY, mesh: { listen: new URL(h1.clientUrl).host } });
-  const logged = await reload(scene, h1, 'agent is ready');
-  expect(logged).toContain('cannot start with the new configuration; the old settings stay');
+  expect(await reloadAndWait(scene, h1)).toMatchObject(failed(1, 'cannot start with the new ones'));
+  await expect
+    .poll(() => lab.agentLog(h1), PATIENT)
+    .toMatch(/cannot start with the new configuration; the old settings stay.*agent is ready/s);
   await expectUnchanged();
 
   await configure(h1, { agent: { logLevel: 'debug' } });
@@ -132,6 +145,10 @@ test('a reload waits for the end of a restore, which is not disturbed', async ()
   for (const host of [h1, h2]) {
     await configure(host, { snapshots: YEARLY });
     expect(await reload(scene, host, 'waits for running work')).toContain(made.decided.operation);
+    expect(await lab.ask(host, 'agent.last-reload', {})).toMatchObject({
+      state: 'applying',
+      waitsFor: `restore ${made.decided.operation}`,
+    });
   }
   await rm(hold(h2.directory));
 

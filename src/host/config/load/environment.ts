@@ -10,6 +10,8 @@ export interface Environment {
   readonly notifySocket?: string;
   /** The watchdog interval of systemd, in microseconds. `undefined` without a watchdog. */
   readonly watchdogUsec?: number;
+  /** JOURNAL_STREAM: the device and inode of the connection to journald. */
+  readonly journalStream?: string;
   /** The cache directory that systemd created for the agent (`CacheDirectory=`). */
   readonly cacheDirectory?: string;
   /** LIFEBOAT_CRASH_AT, _SIGNAL and _LIST: crash points for tests, see CONTRIBUTING.md. */
@@ -26,6 +28,7 @@ export function takeEnvironment(
 ): Environment {
   const notifySocket = variables['NOTIFY_SOCKET'];
   const configFile = variables['LIFEBOAT_CONFIG'];
+  const journalStream = variables['JOURNAL_STREAM'];
   const watchdogUsec = watchdogOf(variables, pid);
   const [cacheDirectory] = (variables['CACHE_DIRECTORY'] ?? '').split(':');
   for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID'])
@@ -35,6 +38,7 @@ export function takeEnvironment(
     ...(isGiven(configFile) ? { configFile } : {}),
     ...(isGiven(notifySocket) ? { notifySocket } : {}),
     ...(watchdogUsec === undefined ? {} : { watchdogUsec }),
+    ...(isGiven(journalStream) ? { journalStream } : {}),
     ...(isGiven(cacheDirectory) ? { cacheDirectory } : {}),
     ...crashOf(variables),
   };

@@ -75,6 +75,7 @@ test('the unit for several etcds is the same but for its names', async () => {
     'Description=etcd-lifeboat, the agent beside etcd@%i',
     'AssertPathExists=/etc/etcd-lifeboat/%i.yaml',
     'ExecStart=/usr/bin/lifeboat agent --config /etc/etcd-lifeboat/%i.yaml',
+    'ExecReload=/usr/bin/lifeboat agent-reload --config /etc/etcd-lifeboat/%i.yaml $MAINPID',
     'StateDirectory=etcd-lifeboat-%i',
     'CacheDirectory=etcd-lifeboat-%i',
     'RuntimeDirectory=etcd-lifeboat-%i',
@@ -87,7 +88,7 @@ async function exposureOf(
   change: (text: string) => string,
 ): Promise<{ score: number; open: string[] }> {
   const path = join(directory, 'lifeboat.service');
-  const text = (await readFile(UNIT, 'utf8')).replace('/usr/bin/lifeboat', '/bin/true');
+  const text = (await readFile(UNIT, 'utf8')).replaceAll('/usr/bin/lifeboat', '/bin/true');
   await writeFile(path, change(text));
   const { stdout } = await execa('systemd-analyze', ['security', '--offline=true', '--no-pager', path], {
     env: { LC_ALL: 'C.UTF-8', SYSTEMD_COLORS: '0' },
@@ -102,7 +103,7 @@ async function verify(
   change: (text: string) => string,
 ): Promise<{ exitCode: number | undefined; complaints: string[] }> {
   const path = join(directory, 'lifeboat.service');
-  const text = (await readFile(UNIT, 'utf8')).replace('/usr/bin/lifeboat', '/bin/true');
+  const text = (await readFile(UNIT, 'utf8')).replaceAll('/usr/bin/lifeboat', '/bin/true');
   await writeFile(path, change(text));
   const { exitCode, stderr } = await execa('systemd-analyze', ['verify', '--man=no', path], {
     reject: false,

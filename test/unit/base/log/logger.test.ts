@@ -1,6 +1,7 @@
+import { fstatSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/errors/agent-error.ts';
-import { createLogger, type LogLevel } from '../../../../src/base/log/logger.ts';
+import { createLogger, isJournal, type LogLevel } from '../../../../src/base/log/logger.ts';
 
 test('each line is a JSON object with level, time, name, fields and message', () => {
   const { log, lines } = captured('info');
@@ -100,6 +101,20 @@ test('converts values that JSON does not support', () => {
     names: ['a'],
     invalid: 'invalid date',
   });
+});
+
+test('for journald, each line begins with its priority, and the rest is JSON', () => {
+  const written: string[] = [];
+  const sink = { write: (line: string) => void written.push(line) };
+  const log = createLogger({ level: 'debug', name: 'host1', hasPriorities: true, sink });
+  for (const level of ['debug', 'info', 'warn', 'error'] as const) log[level]({}, 'two\nlines');
+  expect(written.map((line) => line.slice(0, 3))).toEqual(['<7>', '<6>', '<4>', '<3>']);
+  for (const line of written) expect(JSON.parse(line.slice(3))).toMatchObject({ message: 'two\nlines' });
+});
+
+test('stderr is the journal only if the variable names its device and inode', () => {
+  const { dev, ino } = fstatSync(2, { bigint: true });
+  expect([`${dev}:${ino}`, `${dev}:${ino + 1n}`, undefined].map(isJournal)).toEqual([true, false, false]);
 });
 
 function captured(level: LogLevel): {

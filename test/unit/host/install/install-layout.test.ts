@@ -38,6 +38,7 @@ test('adapts the units to the prefix and user', () => {
   for (const unit of ['lifeboat.service', 'lifeboat@.service']) {
     const text = textAt(files, `/etc/systemd/system/${unit}`);
     expect(text).toContain('\nExecStart=/opt/x/bin/lifeboat agent ');
+    expect(text).toContain('\nExecReload=/opt/x/bin/lifeboat agent-reload ');
     expect(text).toContain('\nUser=kv\n');
     expect(text).not.toContain('/usr/bin/lifeboat');
   }
