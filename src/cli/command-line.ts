@@ -7,6 +7,7 @@ import { addIdsCommand } from './completion/ids.ts';
 import { addExamples } from './examples.ts';
 import { exitStatusOfError } from './exit-status.ts';
 import { acceptFormerArguments } from './former-arguments.ts';
+import { formatHelp, helpLines } from './help.ts';
 import { addAgentCommand } from './host/agent.ts';
 import { addAuditCommands } from './host/audit.ts';
 import { addConfigCommand } from './host/config.ts';
@@ -20,9 +21,8 @@ import { addRestoreCommands } from './restore/run.ts';
 import { errorText, Session, type GlobalOptions, type RunInSession, type Surroundings } from './session.ts';
 import { addSetupCommands } from './setup/commands.ts';
 import { addSnapshotCommands } from './snapshot/commands.ts';
-import { columnsOf, printableLines } from './terminal/printable.ts';
+import { printableLines } from './terminal/printable.ts';
 import { messageLines } from './terminal/table.ts';
-import type { OutputStream } from './terminal/terminal.ts';
 import { warningPrinter } from './terminal/warning.ts';
 
 export const EXIT_STATUS_HELP = `
@@ -86,18 +86,19 @@ export function buildProgram(
       'configuration file (default: LIFEBOAT_CONFIG, then /etc/etcd-lifeboat/config.yaml)',
     )
     .addOption(new Option('-o, --output <format>', 'output format').choices(['text', 'json']).default('text'))
-    .option('--verbose', 'also show the raw details of failures')
+    .option('--verbose', 'show all details of plans, results, status and failures')
     .addHelpText('after', EXIT_STATUS_HELP)
-    .configureHelp({ showGlobalOptions: true })
+    .configureHelp({ showGlobalOptions: true, subcommandTerm: (command) => command.name(), formatHelp })
     .configureOutput({
       writeOut: (text) => {
-        stdout.write(printableLines(helpLines(text), stdout));
+        stdout.write(printableLines(helpLines(text, stdout)));
       },
       writeErr: (text) => {
-        stderr.write(printableLines(helpLines(text), stderr));
+        stderr.write(printableLines(helpLines(text, stderr)));
       },
-      getOutHelpWidth: () => helpWidth(stdout),
-      getErrHelpWidth: () => helpWidth(stderr),
+      // Commander would break a line inside a command, so `helpLines` wraps.
+      getOutHelpWidth: () => Infinity,
+      getErrHelpWidth: () => Infinity,
       // printFailure prints errors in the requested format.
       outputError: () => undefined,
     })
@@ -119,15 +120,6 @@ export function buildProgram(
   addIdsCommand(program, run);
   addExamples(program);
   return program;
-}
-
-function helpLines(text: string): string[] {
-  return text.replace(/\n$/, '').split('\n');
-}
-
-/** Commander would break a line inside a command. So on a terminal, it leaves the wrapping to `printableLines`. */
-function helpWidth(stream: OutputStream): number {
-  return columnsOf(stream) === Infinity ? 80 : Infinity;
 }
 
 /** Reports whether the command line names a group, such as `snapshot`, without a command. */

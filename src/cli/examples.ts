@@ -14,9 +14,9 @@ const RESTORE = '20261123T150000Z-a1b2c3';
 /** By the words of the command. A unit test requires an entry for every command. */
 const EXAMPLES: Readonly<Record<string, readonly (readonly [purpose: string, args: string])[]>> = {
   '': [
-    ['Check this host', 'doctor'],
-    ['Take a snapshot', 'snapshot save'],
-    ['Show what a restore from the latest snapshot would do', 'restore plan'],
+    ['Set up the first host', 'init'],
+    ['See what is wrong, and what to do', 'status --all'],
+    ['Restore the cluster; it shows its plan and asks first', 'restore run'],
   ],
   agent: [['Run the agent in the foreground', 'agent --config /etc/etcd-lifeboat/config.yaml']],
   history: [["Keep the data after a restore with etcd's own tool", 'history accept']],
