@@ -24,6 +24,7 @@ import { planner, sourcesOf } from '../parts/planner.ts';
 import { withActualLoss, withActualLosses } from '../status/actual-losses.ts';
 import { cleanHandler } from './clean-handler.ts';
 import type { PlanStore } from './plan-store.ts';
+import { watchAllHosts } from './watch-all-hosts.ts';
 
 type RestoreMethod = Extract<keyof ControlHandlers, `restore.${string}`>;
 
@@ -58,8 +59,10 @@ export function restoreHandlers(
       const operation = await operations.run(plan, requestedBy);
       return await follow(parts, operation, context);
     },
-    'restore.watch': async ({ operation }, context) =>
-      await follow(parts, operations.get(operation), context),
+    'restore.watch': async ({ operation: id }, context) => {
+      const operation = operations.get(id);
+      return await watchAllHosts(parts, operation, context, (own) => follow(parts, operation, own));
+    },
     'restore.status': async () => ({ operations: await withActualLosses(parts, operations.views()) }),
     'restore.request': async (request, context) => {
       const operation = operations.get(request.operation);

@@ -38,12 +38,12 @@ export class PhaseLines {
     return view.endedAt === undefined ? [...lines, ...this.#waiting(view, nowMs)] : lines;
   }
 
-  #newPhase({ phase, role, coordinator = 'the coordinator' }: OperationView): string[] {
+  #newPhase({ phase, role, hosts, coordinator = 'the coordinator' }: OperationView): string[] {
     if (phase === this.#phase) return [];
-    const isFirst = this.#phase === undefined;
+    const lacksOthers = this.#phase === undefined && hosts.some((host) => host.phase === undefined);
     this.#phase = phase;
     if (role === 'participant')
-      return [`${phase} on this host${isFirst ? `; only ${coordinator} shows all hosts` : ''}`];
+      return [`${phase} on this host${lacksOthers ? `; only ${coordinator} shows all hosts` : ''}`];
     const text = PHASE_TEXTS[phase];
     return [text === undefined ? phase : `${phase}: ${text}`];
   }

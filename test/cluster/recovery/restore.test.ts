@@ -81,6 +81,10 @@ test('the database of a member that no longer starts brings the cluster back', a
   expect(exitCode).toBe(0);
   // Down, or in the wait between two of its tries to start.
   for (const { found } of made.decided.hosts) expect(['stopped', 'restarting']).toContain(found);
+  // A host that does not coordinate gets the state of the others from the coordinator.
+  const watched = await scene.lab.ask(scene.lab.host(1), 'restore.watch', {});
+  expect(watched.role).toBe('participant');
+  expect(watched.hosts.map(({ phase }) => phase)).toEqual(['finished', 'finished', 'finished']);
   await expectContentsEverywhere(scene, held);
   await expectNewCluster(scene, made, oldId);
   await expectTidy(scene);
