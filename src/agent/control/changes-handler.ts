@@ -49,7 +49,7 @@ async function listChanges(
   query: ChangesQuery,
   { signal, onProgress, sendData }: ControlContext,
 ): Promise<ChangesResult> {
-  const { formerId, firstRevision, note } = chooseCluster(parts.history.record, query);
+  const { formerId, firstRevision, note, restoredAtMs } = chooseCluster(parts.history.record, query);
   const problems = note === undefined ? [] : [note];
   const onProblem = (problem: string): void => void problems.push(problem);
   const { clusterId, member, runningRevision }: Member =
@@ -87,7 +87,8 @@ async function listChanges(
     },
     signal,
   ).run();
-  return { followsLog: parts.archive !== undefined, restorable: restorableOf(stored, replays), problems };
+  const restorable = restorableOf(stored, replays);
+  return { followsLog: parts.archive !== undefined, restorable, restoredAtMs, problems };
 }
 
 function restorableOf(

@@ -9,6 +9,8 @@ export interface ListedCluster {
   readonly firstRevision: number;
   /** Says how to list earlier writes, if a restore made the cluster within the listed time. */
   readonly note?: string | undefined;
+  /** When that restore ended. */
+  readonly restoredAtMs?: number;
 }
 
 /** Returns the cluster that served at the end of a time. Pure. */
@@ -26,9 +28,11 @@ export function chooseCluster(
     return { ...parent, formerId: parent.formerId ?? parentClusterId };
   }
   const advice = parentClusterId === undefined ? '' : `. To list them, add \`--until ${momentText(madeMs)}\``;
+  const firstRevision = revisionBump === undefined ? 0 : restoredRevision + revisionBump;
+  if (madeMs <= times.sinceMs) return { firstRevision };
   return {
-    firstRevision: revisionBump === undefined ? 0 : restoredRevision + revisionBump,
-    note:
-      madeMs > times.sinceMs ? `the list lacks the writes before restore ${operation}${advice}` : undefined,
+    firstRevision,
+    note: `the list lacks the writes before restore ${operation}${advice}`,
+    restoredAtMs: madeMs,
   };
 }

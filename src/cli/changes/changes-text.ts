@@ -226,14 +226,14 @@ function deletionLines({ deletions, bursts, etcdPrefix }: Summary, paint: Paint)
   ];
 }
 
-function totalText({ sinceMs, untilMs, writes, listed, gaps, isOverview }: Summary): string {
+function totalText({ fromMs, untilMs, writes, listed, gaps, isOverview }: Summary): string {
   const until = untilMs === undefined ? '' : ` until ${secondText(untilMs)}`;
   const count = `${gaps > 0 ? 'At least ' : ''}${formatCounted(writes, 'write')}`;
   const shown =
     listed < writes
       ? `; the list has the newest ${formatCount(listed)}${isOverview ? ' (see --all)' : ''}`
       : '';
-  return `${count} since ${secondText(sinceMs)}${until}${shown}.`;
+  return `${count} since ${secondText(fromMs)}${until}${shown}.`;
 }
 
 function placeText(run: DeletionRun, etcdPrefix: string): string {

@@ -21,6 +21,8 @@ export interface Chart {
 }
 
 export interface WriteActivity {
+  /** Where the list begins: at `--since`, or at a later restore. */
+  readonly fromMs: number;
   /** Missing if no write has a time. */
   readonly chart: Chart | undefined;
   /** The busiest first. */
@@ -45,6 +47,8 @@ export class ActivityCounter {
   readonly #all: Group;
   readonly #times: TimeRange;
   #chart: Chart | undefined;
+  /** Whether writes without a time come before the first one that has a time. */
+  #beginsUndated = false;
 
   /** @param prefix - What all keys begin with. */
   constructor(prefix: string, times: TimeRange) {
@@ -58,6 +62,7 @@ export class ActivityCounter {
     const field = kind === 'put' || kind === 'doom' ? 'putCount' : 'deleteCount';
     const column = this.#columnAt(atMs);
     if (column !== undefined) column[field] += 1;
+    else this.addUndated();
     for (let group: Group | undefined = this.#all, depth = 1; group !== undefined; depth += 1) {
       group[field] += 1;
       group.lastMs = atMs;
@@ -66,15 +71,25 @@ export class ActivityCounter {
     }
   }
 
-  finish(): WriteActivity {
+  /** Notes writes whose time is unknown, such as those of a gap. */
+  addUndated(): void {
+    this.#beginsUndated ||= this.#chart === undefined;
+  }
+
+  /** @param restoredAtMs - When a restore made the cluster. Clients can have written just before. */
+  finish(restoredAtMs = 0): WriteActivity {
+    const firstMs = this.#chart?.fromMs ?? this.#times.toMs;
+    const fromMs = Math.max(this.#times.fromMs, Math.min(restoredAtMs, firstMs));
     const groups = leavesOf(this.#all).sort(
       (a, b) => b.putCount + b.deleteCount - a.putCount - a.deleteCount,
     );
-    const spanMs = this.#times.toMs - this.#times.fromMs;
+    // A time whose writes are unknown is not a quiet time. A steady client would look like a burst.
+    const spanMs = this.#times.toMs - (this.#beginsUndated ? firstMs : fromMs);
     const bursts = groups
       .flatMap((group) => group.bursts.finish(spanMs))
       .sort((a, b) => b.firstRevision - a.firstRevision);
     return {
+      fromMs,
       chart: this.#chart,
       prefixes: groups.slice(0, MAX_PREFIXES).map(({ bursts: _, parts: __, ...counts }) => counts),
       bursts: bursts.slice(0, MAX_BURSTS),

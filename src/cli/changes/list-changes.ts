@@ -113,6 +113,7 @@ export class ChangeList {
     if ('gap' in record) {
       this.#addWrite(this.#groups.end());
       this.#counts.gaps += 1;
+      this.#activity.addUndated();
       this.#rows.push(record);
     } else {
       for (const change of record.changes) {
@@ -142,7 +143,7 @@ export class ChangeList {
     const deletions = this.#deletions
       .finish()
       .map((run) => ({ ...run, next: wayBack(run, ways).map(typed) }));
-    const { bursts, ...activity } = this.#activity.finish();
+    const { bursts, ...activity } = this.#activity.finish(result.restoredAtMs);
     return {
       ...result,
       ...this.#counts,

@@ -44,6 +44,8 @@ const changesResult = z.object({
   restorable: z.array(
     z.object({ firstRevision: revision, lastRevision: revision, snapshot: snapshotId.optional() }),
   ),
+  /** When a restore made the listed cluster, if that was after `sinceMs`. */
+  restoredAtMs: timeMs.optional(),
   /** The sources that could not be read, and why. */
   problems: z.array(z.string()),
 });

@@ -182,7 +182,10 @@ test('all commands read a point from one replay, and leases and Kubernetes are t
   expect([second.stdout, second.stderr.includes('copying')]).toEqual(['/p/leader\n/p/rule', false]);
   expect((await at('inspect')).stdout).toMatch(new RegExp(`revision +${revision},`));
   expect((await at(`export ${join(host.directory, 'point.db')}`)).stdout).toContain(`-r${revision}-`);
-  expect((await at('diff --prefix /p/')).stdout).toMatch(/1 added, 1 removed, 1 changed.*running cluster/);
+  const diff = await at('diff --prefix /p/');
+  expect(diff.stdout).toMatch(/1 added, 1 removed, 1 changed.*running cluster/);
+  const [undo = ''] = /snapshot restore-keys .* --exact$/m.exec(diff.stderr) ?? [];
+  expect((await start(`lifeboat ${undo} --dry-run`)).stdout).toMatch(/overwrite +1 .*\n +delete +1 /);
   expect((await at(`diff --revision ${revision - 1}`)).stdout).toContain('1 added, 0 removed, 0 changed');
 
   expect((await start('lifeboat changes')).stdout).toMatch(/lease +ended, with \/p\/leader/);
@@ -192,6 +195,9 @@ test('all commands read a point from one replay, and leases and Kubernetes are t
   expect((await at('restore-keys --prefix /typo/ --exact --dry-run')).stderr).toContain('KEY_UNKNOWN');
   expect((await at('restore-keys --prefix / --exact --yes')).stderr).toContain('finalizers');
   expect((await at('restore-keys --prefix /p/ --overwrite --yes')).stdout).toContain('Not deleted: 1 key');
+  expect((await at('restore-keys --prefix /p/leader --exact --yes')).stdout).toMatch(
+    /Not touched: 1 key with a lease\.$/,
+  );
   await scene.lab.stopAgent(host, 'SIGKILL');
   const alone = await at(`restore-keys ${join(host.directory, 'point.db')} --prefix /p/ --exact --yes`);
   expect(alone.stderr).toContain('cannot keep the present state');

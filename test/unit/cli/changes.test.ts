@@ -229,3 +229,14 @@ test.each([
     expect(overviewLines(summary, plain)[2]).toContain(`deleted |${' '.repeat(24)}█`);
   },
 );
+
+test('a steady client is no burst after a restore or after writes without a time', () => {
+  const steady = recordsOf(Array.from({ length: 60 }, (_, at): Step => ['put', keysOf('/a/', 3), 3540 + at]));
+  const undated: ChangeRecord = { changes: [[9, 'put', '/a/0']] };
+  const restored = listed(steady, {}, { ...WITH_LOG, restoredAtMs: 3_535_000 }).summary;
+
+  expect(listed(steady).summary.bursts).toHaveLength(1);
+  expect(restored.bursts).toEqual([]);
+  expect(summaryLines(restored, plain)).toContain('60 writes since 1970-01-01T00:58:55Z.');
+  expect(listed([undated, ...steady]).summary.bursts).toEqual([]);
+});

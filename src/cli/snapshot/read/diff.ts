@@ -1,7 +1,10 @@
 import { etcdOptions } from '../../../agent/parts/settings.ts';
+import { shellCommand } from '../../../base/text/shell-word.ts';
 import { formatBytes, formatCount } from '../../../base/text/units.ts';
 import { connectEtcd } from '../../../etcd/client/client.ts';
 import { idToHex } from '../../../etcd/client/grpc-calls/wire-numbers.ts';
+import { findPrefixes, PAGES_SEARCHED } from '../../../etcd/kubernetes/find-prefixes.ts';
+import { DEFAULT_PREFIX } from '../../../etcd/kubernetes/object-key.ts';
 import { readKeyspaceFacts } from '../../../etcd/mvcc/buckets/keyspace-facts.ts';
 import { rangeOfPrefix } from '../../../etcd/mvcc/changes/key-range.ts';
 import { keyText } from '../../../etcd/mvcc/changes/key-text.ts';
@@ -67,8 +70,37 @@ export async function diffSnapshots(
     sum(session, { before: sideOf(before), after: later.side, ...counts });
     if (prefix !== undefined && Object.values(counts).every((count) => count === 0))
       session.note([`warning: neither side has a key with the prefix ${keyText(prefix)}`]);
-    return counts.added + counts.removed + counts.changed === 0 ? 0 : DIFFERENT_EXIT_STATUS;
+    if (counts.added + counts.removed + counts.changed === 0) return 0;
+    if (after === undefined && objects === undefined)
+      session.note(await wayBackLines(session, { before, prefix, counts }, signal));
+    return DIFFERENT_EXIT_STATUS;
   });
+}
+
+interface Compared {
+  readonly before: OpenSnapshot;
+  readonly prefix: Buffer | undefined;
+  readonly counts: DiffCounts;
+}
+
+/** Names the command that undoes the differences under a prefix in the running cluster. */
+async function wayBackLines(
+  session: Session,
+  { before, prefix, counts }: Compared,
+  signal: AbortSignal,
+): Promise<string[]> {
+  if (prefix === undefined) return [];
+  const text = prefix.toString('latin1');
+  // `--exact` refuses the keys of Kubernetes.
+  const isExact = ![DEFAULT_PREFIX, ...(await findPrefixes(before.file, PAGES_SEARCHED, signal))].some(
+    (each) => text.startsWith(each) || each.startsWith(text),
+  );
+  if (!isExact && counts.removed + counts.changed === 0) return [];
+  const words = [before.name, '--prefix', keyText(prefix), isExact ? '--exact' : '--overwrite'];
+  return [
+    `To ${isExact ? 'undo these changes' : 'put the removed and changed keys back'} (it shows the keys, and asks first):`,
+    `  ${session.commandPrefix} snapshot restore-keys ${shellCommand(words)}`,
+  ];
 }
 
 async function openCluster(

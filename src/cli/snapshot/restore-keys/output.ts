@@ -36,6 +36,7 @@ function textOutput(session: Session, heading: RestoreKeysHeading): RestoreKeysO
   const toDelete: KeyPlan[] = [];
   const conflicts: KeyPlan[] = [];
   const leftAlone: SkippedKey[] = [];
+  let leasedCount = 0;
   return {
     key: (key) => {
       const { kind } = key.decision;
@@ -45,6 +46,7 @@ function textOutput(session: Session, heading: RestoreKeysHeading): RestoreKeysO
       return Promise.resolve();
     },
     plan: (plan) => {
+      if (heading.input.exact !== undefined) leasedCount = plan.counts.leased;
       session.print(plan, (made, paint) =>
         planLines({ heading, plan: made, toWrite, toDelete, conflicts }, paint),
       );
@@ -64,6 +66,7 @@ function textOutput(session: Session, heading: RestoreKeysHeading): RestoreKeysO
       session.print(report, (made, paint) => [
         ...reportLines(made, { leftAlone, way }, paint),
         ...(newerCount > 0 ? [newer] : []),
+        ...(leasedCount > 0 ? [`Not touched: ${formatCounted(leasedCount, 'key')} with a lease.`] : []),
       ]);
     },
   };
