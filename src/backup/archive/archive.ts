@@ -5,6 +5,7 @@ import { OneAtATime } from '../../base/tasks/one-at-a-time.ts';
 import { repeat } from '../../base/tasks/repeat.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type { LogIdentity } from '../../etcd/wal/records/record-data.ts';
+import { isMissingWal } from '../../etcd/wal/records/wal-errors.ts';
 import type { ChainId } from '../../formats/log/log-piece.ts';
 import { linkIn, type LogBlock } from '../pieces/log-block.ts';
 import { AskedMember, type AskVoter, type MemberAccess } from './ask-member.ts';
@@ -92,11 +93,14 @@ export class Archive implements LogArchive {
   start(whyPaused: () => string | undefined, askVoter?: AskVoter): void {
     this.#member.askVoter = askVoter;
     this.#whyPaused = whyPaused;
-    const step = async (): Promise<number> => {
+    const step = async (signal: AbortSignal): Promise<number | 'skipped'> => {
       await this.#look(false);
       // Two failed looks in a row are not reported: a start or an election of etcd can cause them.
-      if (this.#failures.count > 2) throw this.#failures.last;
-      return whyPaused() === undefined ? LOOK_EVERY_MS : PAUSED_MS;
+      const { count, last } = this.#failures;
+      if (count <= 2) return whyPaused() === undefined ? LOOK_EVERY_MS : PAUSED_MS;
+      // A new host has no log yet. Only an etcd that runs without one points to a wrong `walDir`.
+      if (isMissingWal(last) && (await this.#member.status(signal)) === undefined) return 'skipped';
+      throw last;
     };
     const job = { what: 'follow the log of the member', everyMs: LOOK_EVERY_MS, retry: RETRY, step };
     this.#running = repeat(job, this.#options, this.#closing.signal).ended;

@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/errors/agent-error.ts';
+import { asAgentError, messageOf } from '../../base/errors/agent-error.ts';
 import { isUnanswered } from '../../base/time/within-time.ts';
 import type { EtcdClient } from '../../etcd/client/client.ts';
 import type { Config } from '../../host/config/sections/config-schema.ts';
@@ -61,9 +61,10 @@ function stepWithEtcd(id: CheckId, check: (signal: AbortSignal) => Promise<Check
     run: async (signal) => {
       try {
         return [await check(signal)];
-      } catch {
+      } catch (error) {
         signal.throwIfAborted();
-        return [skipped(id, 'etcd does not respond')];
+        const { code, message } = asAgentError(error);
+        return [skipped(id, code === 'ETCD_REFUSED' ? message : 'etcd does not respond')];
       }
     },
   };

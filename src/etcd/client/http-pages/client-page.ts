@@ -1,6 +1,8 @@
 import { request as plainRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { isIP } from 'node:net';
+import { AgentError, messageOf, systemCodeOf } from '../../../base/errors/agent-error.ts';
+import { withRawText } from '../../../base/text/raw-text.ts';
 import { orTimeout } from '../../../base/time/time-limit.ts';
 import type { EtcdConnectionOptions } from '../connection/connection-options.ts';
 import { parseEndpoint, presentEndpoint } from '../connection/endpoint.ts';
@@ -17,6 +19,7 @@ interface ClientPage {
 /**
  * Reads a page from the member. Returns an empty text if the response is not 200. Needs no quorum.
  *
+ * @throws {AgentError} `ETCD_REFUSED` if the port serves only gRPC.
  * @throws the error of the connection, of the certificate files, or of the signal.
  */
 export async function readClientPage(
@@ -27,7 +30,14 @@ export async function readClientPage(
   const { target, secure, host } = parseEndpoint(await presentEndpoint(options));
   const limited = orTimeout(signal, options.requestTimeoutMs);
   const request = { ...addressOf(target, host), path, signal: limited, agent: false };
-  return await textOf(secure ? await overTls(request, options, host) : await plainly(request), maxBytes);
+  try {
+    return await textOf(secure ? await overTls(request, options, host) : await plainly(request), maxBytes);
+  } catch (cause) {
+    // With `--listen-client-http-urls`, etcd answers here with a frame of HTTP/2.
+    if (systemCodeOf(cause) !== 'HPE_INVALID_CONSTANT') throw cause;
+    const message = withRawText(`${options.endpoint} serves only gRPC, and not ${path}`, messageOf(cause));
+    throw new AgentError('ETCD_REFUSED', message, { cause });
+  }
 }
 
 function addressOf(target: string, host: string): RequestOptions {

@@ -8,10 +8,13 @@ import { StoredPieces } from '../../../../src/backup/archive/stored-pieces.ts';
 import { WriteTimes } from '../../../../src/backup/changes/log-marks.ts';
 import { markedTimes, stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
 import type { LogBlock } from '../../../../src/backup/pieces/log-block.ts';
+import { systemClock } from '../../../../src/base/time/clock.ts';
 import { compareHistories } from '../../../../src/formats/cluster/history.ts';
 import { openLinksOf } from '../../../../src/host/procfs/open-file-scan.ts';
+import { collectLog } from '../../../support/control-agent.ts';
 import { startEtcd, type RunningEtcd } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';
+import { freePorts } from '../../../support/free-port.ts';
 import { followMember, keysIn } from '../../../support/log/followed-member.ts';
 import { temporaryDirectory } from '../../../support/temporary-directory.ts';
 
@@ -28,6 +31,28 @@ async function filesIn(directory: string): Promise<string[]> {
 }
 
 describe('following the log of one member', () => {
+  it('warns of a missing WAL only while etcd runs, because a new host has none', async () => {
+    await using directory = await temporaryDirectory();
+    await using etcd = await startEtcd();
+    const [port = 0] = await freePorts(1);
+    const loggedBy = async (endpoint: string): Promise<string[]> => {
+      const lines: string[] = [];
+      let waits = 0;
+      const sleep = (_ms: number, closing?: AbortSignal): Promise<void> => {
+        waits += 1;
+        return systemClock.sleep(1, closing);
+      };
+      const options = { log: collectLog(lines), clock: { now: Date.now, sleep } };
+      await using member = followMember({ endpoint, dataDir: directory.path }, directory.path, options);
+      await expect.poll(() => waits, { timeout: 30_000 }).toBeGreaterThan(5);
+      expect(member.archive.state.problem).toContain('ENOENT');
+      return [...lines];
+    };
+
+    expect(await loggedBy(`http://127.0.0.1:${port}`)).toEqual([]);
+    expect(await loggedBy(etcd.endpoint)).toEqual(['warn cannot follow the log of the member; retrying']);
+  });
+
   it('stores each write with its time and revision, also the last one, and holds no file of etcd', async () => {
     await using directory = await temporaryDirectory();
     const walDir = join(directory.path, 'wal');

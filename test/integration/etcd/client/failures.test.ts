@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http2';
 import { expect, test } from 'vitest';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
 import { startEtcd } from '../../../support/etcd/etcd-process.ts';
@@ -16,6 +18,19 @@ test('an endpoint without a listener is unreachable, and the message contains it
     details: { grpcStatus: 'UNAVAILABLE' },
   });
   client.close();
+});
+
+test('a port that serves only gRPC is named as the reason for missing metrics', async () => {
+  const [port = 0] = await freePorts(1);
+  const server = createServer().listen(port, '127.0.0.1');
+  await once(server, 'listening');
+  const client = connectEtcd({ endpoint: `http://127.0.0.1:${port}`, requestTimeoutMs: 5000 });
+  await expect(client.quotaBytes(never)).rejects.toMatchObject({
+    code: 'ETCD_REFUSED',
+    message: expect.stringContaining('serves only gRPC, and not /metrics') as string,
+  });
+  client.close();
+  server.close();
 });
 
 test('an invalid endpoint is refused before a connection', async () => {
