@@ -157,7 +157,7 @@ function retentionHandlers(
       let pieces: PrunedPieces | undefined;
       const onPieces = (sum: PrunedPieces, total: number): void => {
         pieces = sum;
-        if (!dryRun) onProgress({ phase: `removing pieces of the log: ${sum.count} of ${total}` });
+        if (!dryRun) onProgress({ phase: `removing files of the log: ${sum.count} of ${total}` });
       };
       const request = { keep, logWindowMs, dryRun, onRemoved, onLeftover, onBatch, onPieces };
       const pruned = await pruneCopies({ ...context, store }, request, signal);

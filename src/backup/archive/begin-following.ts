@@ -135,7 +135,7 @@ async function continueChain(parts: BeginParts, last: PieceSummary, signal: Abor
   const block = await lastBlockOf(parts, last, signal);
   if (block === undefined) {
     await writer.remove((await pieces.find()).closed.filter(({ name }) => name === last.name));
-    throw damagedLog(`the piece ${last.name} had no good block, and was removed`);
+    throw damagedLog(`the file ${last.name} had no good block, and was removed`);
   }
   const { lastIndex: index, lastTerm: term, lastDigest: digest, atMs, note } = block;
   const [isWhole, link] = [index === last.lastIndex, linkIn(block)];

@@ -32,7 +32,7 @@ export async function findDamagedPiece(
     if (lastIndex < piece.lastIndex)
       return holeText(
         continuationOf(base, needed.slice(0, place)),
-        `a piece in ${stored.directory} is damaged`,
+        `a file of the log in ${stored.directory} is damaged`,
       );
   }
   return undefined;

@@ -44,7 +44,7 @@ export function continuationOf(
   return { lastIndex, untilMs, holes };
 }
 
-export function holeText({ untilMs }: Continuation, problem = 'a piece is missing'): string {
+export function holeText({ untilMs }: Continuation, problem = 'a file of the log is missing'): string {
   return `the log has a hole after ${momentText(untilMs)}: ${problem}`;
 }
 

@@ -266,5 +266,7 @@ function problemOf(
   if (position > lastIndex && status.raftIndex === cursor.entries.snapshotIndex) return AFTER_SNAPSHOT;
   if (position > lastIndex)
     return `the member is at entry ${position}, but its log has no readable entry after ${lastIndex}`;
-  return isCompared ? undefined : `the member has not reached entry ${lastIndex}, with which the pieces end`;
+  return isCompared
+    ? undefined
+    : `the member has not reached entry ${lastIndex}, with which the saved log ends`;
 }

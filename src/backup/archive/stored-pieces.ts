@@ -144,7 +144,7 @@ export class StoredPieces implements LogSource {
         .find((other) => other?.firstIndex === piece.firstIndex);
       const file = closed && (await ifPresent(open(this.pathOf(piece, closedFileName(closed)))));
       if (file !== undefined) return { file, sizeBytes: Infinity };
-      throw new AgentError('STORAGE_ABSENT', `${this.directory} no longer has the piece ${piece.name}`);
+      throw new AgentError('STORAGE_ABSENT', `${this.directory} no longer has the file ${piece.name}`);
     });
     try {
       for (let at = offset; at < sizeBytes;) {

@@ -29,7 +29,7 @@ export function peerLog(call: CallAgent, peer: string): LogSource {
         yield bytes;
         if (isLast) return;
       }
-      throw new AgentError('FRAME_INVALID', `the piece ${name} from ${peer} does not end`);
+      throw new AgentError('FRAME_INVALID', `the file ${name} from ${peer} does not end`);
     },
   };
 }

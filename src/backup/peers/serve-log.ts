@@ -65,10 +65,7 @@ class OpenReads {
     const found =
       listed.find((piece) => piece.name === name) ?? (listed.length === 1 ? listed[0] : undefined);
     if (found !== undefined) return found;
-    throw new AgentError(
-      'LOG_GAP',
-      `${this.#source.name} no longer has the piece from entry ${firstIndex} on`,
-    );
+    throw new AgentError('LOG_GAP', `${this.#source.name} no longer has the log from entry ${firstIndex} on`);
   }
 
   async #keepAtMost(count: number): Promise<void> {

@@ -35,7 +35,7 @@ export async function* readPiece(
       yield { header, block };
     }
   }
-  if (header === undefined || pending.sizeBytes > 0) throw damagedLog('the piece is cut off');
+  if (header === undefined || pending.sizeBytes > 0) throw damagedLog('the file is cut off');
 }
 
 /** The range of entries and times in the blocks of a piece. */
@@ -52,11 +52,11 @@ export function extendedBy(extent: PieceExtent | undefined, block: LogBlock): Pi
 function takeHeader(pending: PendingBytes): PieceHeader | undefined {
   const end = pending.first(Math.min(pending.sizeBytes, MAX_HEADER_BYTES)).indexOf(NEWLINE);
   if (end < 0 && pending.sizeBytes < MAX_HEADER_BYTES) return undefined;
-  if (end < 0) throw damagedLog('the piece has no header');
+  if (end < 0) throw damagedLog('the file has no header');
   const found = parseStoredJson(pending.take(end + 1).toString(), pieceHeader, 'header');
   if (found.state === 'read') return found.value;
   throw found.state === 'newer'
-    ? formatTooNew('a piece of the log', found.problem)
+    ? formatTooNew('a file of the log', found.problem)
     : damagedLog(found.problem);
 }
 

@@ -175,7 +175,7 @@ function gapAfter(
 ): AgentError {
   const why = problems.length === 0 ? '' : `: ${problems.slice(-MAX_PROBLEMS).join('; ')}`;
   const isOtherStart = digest === undefined && problems.some((text) => text.endsWith(OTHER_HISTORY));
-  return new AgentError('LOG_GAP', `no usable piece of the log has entry ${lastIndex + 1}${why}`, {
+  return new AgentError('LOG_GAP', `no usable file of the log has entry ${lastIndex + 1}${why}`, {
     details: {
       lastIndex: `${lastIndex}`,
       ...(isOtherStart && { isOtherStart }),

@@ -61,7 +61,7 @@ export async function makePointSnapshot(
   if (!isVerified(base))
     throw new AgentError(
       'SNAPSHOT_UNVERIFIED',
-      `a point in time needs a verified snapshot, but ${base.id} has the grade ${base.grade}`,
+      `a point in time needs a verified snapshot, but ${base.id} is ${base.grade}`,
     );
   if ('cutAt' in point && point.cutAt === base.revision) return base;
   const known = await findStored(context, base, {

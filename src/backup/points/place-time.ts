@@ -136,7 +136,7 @@ function shownTwice(agent: string): string {
 }
 
 function uncertain(atMs: number, reasons: readonly string[]): AgentError {
-  const why = [...new Set(reasons)].join('; ') || 'no clock has marks before and after it';
+  const why = [...new Set(reasons)].join('; ') || 'no host has recorded times before and after it';
   const advice = 'Find the revision with `lifeboat changes`, and use `--revision`';
   return new AgentError('LOG_GAP', `the time ${momentText(atMs)} is not certain: ${why}. ${advice}`, {
     details: { isUncertain: true },

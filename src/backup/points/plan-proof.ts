@@ -26,7 +26,7 @@ export function planProof<P extends PieceSummary>(
   const stretch = stretchesOf(chain).find(
     ({ firstIndex, lastIndex }) => firstIndex <= index && index <= lastIndex,
   );
-  if (stretch === undefined) return 'this host has no pieces that lead to the snapshot';
+  if (stretch === undefined) return 'this host has no log that leads to the snapshot';
   // The base must not be older than the chain, or it can be of an earlier cluster with this ID.
   const beginMs = Math.min(...chain.map(beginOf)) - MAX_LOOK_DISTANCE_MS;
   const [base] = snapshots
@@ -37,7 +37,9 @@ export function planProof<P extends PieceSummary>(
     .filter((one) => indexOf(one) >= stretch.firstIndex - 1 && indexOf(one) < index)
     .filter((one) => timeOf(one) >= beginMs && timeOf(one) <= timeOf(tested))
     .sort((a, b) => indexOf(b) - indexOf(a));
-  return base === undefined ? 'no earlier snapshot has all pieces up to this one' : { base, stretch };
+  return base === undefined
+    ? 'the log is not complete from any earlier snapshot up to this one'
+    : { base, stretch };
 }
 
 /** Returns the chain of a snapshot: the last one of its cluster ID that began before it. */

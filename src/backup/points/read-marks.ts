@@ -120,12 +120,12 @@ class MarkScan {
   #doubtBetweenPieces(): string | undefined {
     const [{ clock, isFullyRecorded }, after] = [this.#source(), this.#after];
     if (after?.afterMs === undefined || after.afterMs < this.#atMs)
-      return `the marks of ${clock} end before it`;
+      return `the times that ${clock} has recorded end before it`;
     if (this.#atMs - (completeBefore(after) ?? 0) > MAX_LOOK_DISTANCE_MS) return notCurrent(after.clock);
     const distancesMs = [this.#atMs - (this.#start.lastMs ?? 0), after.afterMs - this.#atMs];
     return after.clock === clock || !isFullyRecorded || isClearOfClocks(distancesMs)
       ? undefined
-      : `it is between the marks of two clocks, those of ${clock} and ${after.clock}`;
+      : `it is between the recorded times of two clocks, those of ${clock} and ${after.clock}`;
   }
 }
 

@@ -137,7 +137,7 @@ async function saveLogEnd(
 ): Promise<{ readonly end: LogPosition; readonly etcdVersion: string | undefined }> {
   const lastRun = await readEntry(route.pieces, route.lastIndex, signal);
   const last = lastRun?.entries[0];
-  if (last === undefined) throw new AgentError('POINT_UNAVAILABLE', 'the pieces of the log are empty');
+  if (last === undefined) throw new AgentError('POINT_UNAVAILABLE', 'the files of the log are empty');
   const applied = await lastRequestUpTo(route, Math.min(appliedIndex, last.index), signal);
   const joints = [applied, jointOf(last), joint ?? []].flat();
   const unapplied = { directory: files.wal, afterIndex: applied.index - 1 };
@@ -170,7 +170,7 @@ async function lastRequestUpTo(
   const linked = index < firstIndex ? undefined : indexOfLink((await readEntry(pieces, index, signal))?.link);
   const entry = linked === undefined ? undefined : (await readEntry(pieces, linked, signal))?.entries[0];
   if (entry !== undefined) return jointOf(entry);
-  throw new AgentError('POINT_UNAVAILABLE', `no piece of the log shows the history of its entry ${index}`);
+  throw new AgentError('POINT_UNAVAILABLE', `no file of the log shows the history of its entry ${index}`);
 }
 
 interface DatabaseToComplete extends Survivor {

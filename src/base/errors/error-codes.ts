@@ -358,12 +358,12 @@ export const ERROR_CODES = {
   LOG_DAMAGED: {
     retryable: false,
     exitStatus: 1,
-    hint: 'Choose a time before the damage, or after the next snapshot. Check the disk or the store that has the piece.',
+    hint: 'Choose a time before the damage, or after the next snapshot. Check the disk or the store that has the file.',
   },
   LOG_GAP: {
     retryable: false,
     exitStatus: 3,
-    hint: 'Nothing was changed. Choose a time before or after the gap. A restore leaves a gap of seconds. A host that is down can have the missing pieces.',
+    hint: 'Nothing was changed. Choose a time before or after the gap. A restore leaves a gap of seconds. A host that is down can have the missing writes.',
   },
   BACKUP_INCOMPLETE: {
     retryable: true,

@@ -88,13 +88,13 @@ export async function checkKit(
 }
 
 function logFields({ until, pieceCount, unreadCount }: CheckedLog, nowMs: number): Field[] {
-  const opened = `opens ${formatCounted(pieceCount - unreadCount, 'piece')} after the copy`;
+  const opened = `opens ${formatCounted(pieceCount - unreadCount, 'file')} after the copy`;
   const unread =
     unreadCount === 0
       ? []
       : [`${formatCount(unreadCount)} more are listed, and were not read: add --all-pieces`];
   return [
-    ['log', pieceCount === 0 ? 'no piece follows the copy' : [opened, ...unread]],
+    ['log', pieceCount === 0 ? 'the store has none after the copy' : [opened, ...unread]],
     ['would lose', `any write after ${momentText(Date.parse(until))}, ${formatAge(until, nowMs)}`],
   ];
 }

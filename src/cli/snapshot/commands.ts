@@ -149,7 +149,7 @@ function manifestFields(
     ['revision', formatCount(revision)],
     ['keys', keyCount === undefined ? undefined : formatCount(keyCount)],
     ['size', formatBytes(sizeBytes)],
-    ['grade', grade],
+    ['check', grade],
     ['disputed', disputeOf(manifest)],
     ['method', METHODS[method]],
     ['log', walEntriesNewer === undefined ? undefined : newerEntriesText(walEntriesNewer)],

@@ -36,7 +36,7 @@ const DATABASE_CHECK =
   'the database is verified, and has the history and the revision that the agents recorded; its values are compared with a replay of the log after the restore';
 
 const NOT_IN_FULL =
-  'This point was not checked in full. A snapshot or a piece lacks the facts for that, as those of release 0.2.0 do.';
+  'This point was not checked in full. A snapshot or the log lacks the facts for that, as those of release 0.2.0 do.';
 
 function checkOf(
   manifest: SnapshotManifest,
@@ -60,7 +60,7 @@ function checkOf(
 function replayText({ checkpoints, uncheckedEntries }: ReplayCheck): string {
   const equal =
     checkpoints === 0
-      ? 'the replay had no checkpoint'
+      ? 'the log had no revision to compare with the replay'
       : `the replay had the member's revision at ${formatCount(checkpoints)} checkpoint${checkpoints === 1 ? '' : 's'}`;
   const last = uncheckedEntries === 1 ? 'entry' : `${formatCount(uncheckedEntries)} entries`;
   return uncheckedEntries === 0 ? equal : `${equal}; nothing can check the last ${last}`;

@@ -69,7 +69,7 @@ export async function replayOwnLog(task: SourceTask, request: MemberEndRequest):
   const chains = chainsOf({ snapshots: [base], pieces }, recordsOfHost(task.history.record));
   const reach = chooseNewest({ chains, snapshots: [base] }, own?.clusterId);
   if (reach === undefined)
-    throw new AgentError('POINT_UNAVAILABLE', `${base.id} is no base for the log of this host's member`);
+    throw new AgentError('POINT_UNAVAILABLE', `${base.id} does not fit the log of this host's member`);
   const last = await lastEntryOf(reach, signal).catch(() => undefined);
   const joints = [request.joint, last && jointOf(last)].filter((joint) => joint !== undefined);
   if (!(await hasWrite(runsToEnd(task, reach, joints)))) return base;

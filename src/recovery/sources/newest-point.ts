@@ -96,7 +96,7 @@ async function replayAll(
     const { reach, log } = chooseReplay(left, newest);
     // After a difference, another base helps only if it leads as far.
     if (reach.lastIndex < (differing ?? 0))
-      throw new AgentError('POINT_UNAVAILABLE', 'no other base leads to the end');
+      throw new AgentError('POINT_UNAVAILABLE', 'no other snapshot leads to the end');
     const ofMember = await fromMember(task, left, { reach, log });
     if ('manifest' in ofMember) return ofMember;
     const made = await usingBase(reach.base.manifest, () => fromPieces(task, left, reach)).catch(

@@ -97,7 +97,7 @@ function requireLink(link: string | undefined, reading: TimeReading): void {
   if (areInConflict(link, reading.link))
     throw new AgentError(
       'REPLAY_MISMATCH',
-      `entry ${reading.index} in the marks of ${reading.clock} is from another history than the snapshot`,
+      `entry ${reading.index} in the recorded times of ${reading.clock} is from another history than the snapshot`,
     );
 }
 

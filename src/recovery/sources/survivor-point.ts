@@ -101,7 +101,7 @@ export async function storeOwnDatabase(
   if (disagreement?.clusterId === own.clusterId && isDoubted(disagreement, own.memberId))
     throw new AgentError('POINT_UNAVAILABLE', `its member is disputed: ${describeHashes(disagreement)}`);
   const route = (await findRoutes(task, base, ({ lastIndex }) => lastIndex >= (joint?.index ?? 0))).at(-1);
-  if (route === undefined) throw new AgentError('POINT_UNAVAILABLE', 'no piece of the log shows its history');
+  if (route === undefined) throw new AgentError('POINT_UNAVAILABLE', 'no file of the log shows its history');
   // The point gets the included files of a snapshot on this host.
   const local = (await catalog.list()).find(
     (each) => canBeLatest(each) && compareHistories(each, base) !== 'other',

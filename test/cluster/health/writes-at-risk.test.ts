@@ -114,5 +114,5 @@ test('the doctor says why the log stays on the host', async () => {
     (await readFile(host.configFile, 'utf8')).replace(/^ *secretFile:.*\n/m, ''),
   );
   await lab.startAgent(host);
-  await expect.poll(check, PATIENT).toMatch(/^warn: .*only signed pieces/);
+  await expect.poll(check, PATIENT).toMatch(/^warn: .*only a signed log/);
 });

@@ -69,7 +69,7 @@ test('prune shows a reason for each snapshot, and removes nothing with --dry-run
   expect(dry.stdout.replaceAll(/ +/g, ' ')).toMatch(
     new RegExp(
       [
-        '^ID TAKEN GRADE SIZE RESULT REASON',
+        '^ID TAKEN CHECK SIZE RESULT REASON',
         '0a1b25 .* hashed 4\\.0 KiB keep\n newest verified, highest revision of its cluster, last',
         '0a1b24 .* hashed 4\\.0 KiB keep last',
         '0a1b23 .* hashed 4\\.0 KiB remove no rule keeps it',

@@ -59,7 +59,7 @@ test('the list of snapshots fits on a terminal with long host names', () => {
   );
 
   expect(lines.join('\n')).toMatchInlineSnapshot(`
-    "ID      TAKEN              GRADE        REVISION       KEYS     SIZE  NOTE
+    "ID      TAKEN              CHECK        REVISION       KEYS     SIZE  NOTE
     a92abb  2h 42m ago         booted  1,000,005,390  1,234,567  1.2 GiB
     c01fee  2h 42m ago         hashed  1,000,005,390  1,234,567  1.2 GiB
         pinned: before the upgrade of all members to etcd 3.6.16
@@ -70,7 +70,7 @@ test('the list of snapshots fits on a terminal with long host names', () => {
     damaged: dadada: snapshot.db is missing
 
     Newer snapshots on other hosts, which \`restore plan\` also finds:
-    ID      TAKEN       GRADE        REVISION       KEYS     SIZE  HOSTS
+    ID      TAKEN       CHECK        REVISION       KEYS     SIZE  HOSTS
     facade  2h 42m ago  hashed  1,000,005,390  1,234,567  1.2 GiB
         etcd-prod-eu-2.example.com, etcd-prod-eu-3.example.com
 

@@ -88,7 +88,7 @@ async function pushNow(
   options.onProgress({ phase: 'listing the copies' });
   const snapshot = await catalog.heldBack.waitFor(() => catalog.get(which), signal);
   if (!isVerified(snapshot)) {
-    throw new AgentError('SNAPSHOT_UNVERIFIED', `${snapshot.id} has the grade ${snapshot.grade}`);
+    throw new AgentError('SNAPSHOT_UNVERIFIED', `${snapshot.id} is not verified (${snapshot.grade})`);
   }
   using _lock = catalog.use(snapshot.id);
   const listed = given ?? (await lookBeforeWriting(context, signal));

@@ -25,7 +25,7 @@ export function findStoreWithheld({
     return { reason: 'read-only', message: `this host only reads ${location}` };
   if (canSign(identity)) return undefined;
   const message =
-    'this host has neither `mesh.tls` nor `mesh.secretFile`, and a restore uses only signed pieces';
+    'this host has neither `mesh.tls` nor `mesh.secretFile`, and a restore uses only a signed log';
   return { reason: 'unsigned', message };
 }
 

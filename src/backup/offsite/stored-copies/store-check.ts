@@ -152,7 +152,7 @@ export class StoreCheck {
     ]);
     const loss = continuationOf(base, pieces, lastIndex);
     if (loss.holes.length === 0) return { unreadPieces: pieces.length - seals.size };
-    const [problem] = damaged.map(([, why]) => `a piece cannot be used, because ${why}`);
+    const [problem] = damaged.map(([, why]) => `a file of the log cannot be used, because ${why}`);
     return { holeInStore: holeText(loss, problem), loss };
   }
 }

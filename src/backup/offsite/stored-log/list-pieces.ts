@@ -96,7 +96,7 @@ async function scanNames(
 }
 
 function problemOf(file: RemoteFile): string {
-  return file.problem ?? 'it does not have the name of a piece';
+  return file.problem ?? 'it does not have the name of a file of the log';
 }
 
 function pieceOf({ name, sizeBytes, storedAtMs, problem }: RemoteFile): StoredPiece | undefined {

@@ -13,7 +13,7 @@ type ListedSnapshots = ControlResult<'snapshot.list'>;
 const COLUMNS = [
   { header: 'ID' },
   { header: 'TAKEN' },
-  { header: 'GRADE' },
+  { header: 'CHECK' },
   { header: 'REVISION', align: 'right' },
   { header: 'KEYS', align: 'right' },
   { header: 'SIZE', align: 'right' },

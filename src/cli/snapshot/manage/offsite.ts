@@ -151,7 +151,7 @@ function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
       formatFields([
         ['revision', formatCount(revision)],
         ['size', formatBytes(sizeBytes)],
-        ['grade', grade],
+        ['check', grade],
         ['disputed', disputeOf(manifest)],
         ['included files', fetched.fileCount === undefined ? undefined : formatCount(fetched.fileCount)],
         ['path', path],

@@ -122,7 +122,7 @@ function deletionText({ snapshots, leftovers = [], pieces }: PruneResult): strin
 }
 
 function piecesText({ count, sizeBytes }: NonNullable<PruneResult['pieces']>): string {
-  return `${count} expired ${count === 1 ? 'piece' : 'pieces'} of the log (${formatBytes(sizeBytes)})`;
+  return `${count} expired ${count === 1 ? 'file' : 'files'} of the log (${formatBytes(sizeBytes)})`;
 }
 
 /** @throws {AgentError} `USAGE`, and the errors of `readSecretFile` and `readCredentials`. */
@@ -138,7 +138,7 @@ async function credentialsIn(
 const COLUMNS = [
   { header: 'ID' },
   { header: 'TAKEN' },
-  { header: 'GRADE' },
+  { header: 'CHECK' },
   { header: 'SIZE', align: 'right' },
   { header: 'RESULT' },
   { header: 'REASON', isText: true },
@@ -155,9 +155,14 @@ function pruneText(snapshots: readonly Pruned[], nowMs: number, paint: Paint): s
     each.grade,
     formatBytes(each.sizeBytes),
     paint(each.fate === 'kept' ? 'green' : 'yellow', FATES[each.fate]),
-    each.reasons.join(', ') || 'no rule keeps it',
+    each.reasons.map(reasonText).join(', ') || 'no rule keeps it',
   ]);
   return [...formatTable(COLUMNS, rows), '', summaryText(snapshots)];
+}
+
+/** The reasons are values of the JSON output, so they keep their words there. */
+function reasonText(reason: string): string {
+  return reason === 'base of the log' ? 'the log needs it' : reason;
 }
 
 function leftoverText({ name, kind, fate }: Leftover): string {

@@ -84,7 +84,8 @@ function lossCheck({ atRisk, backups = {} }: HostVitals): Check {
   const { what, hasHole = false } = atRisk;
   if (what === 'unknown') return { ...skipped(id, 'it is unknown what the off-site store lacks'), atRisk };
   const { unreadPieces = 0 } = backups;
-  const unread = unreadPieces > 0 ? `. Checked only by name: ${formatCounted(unreadPieces, 'piece')}` : '';
+  const unread =
+    unreadPieces > 0 ? `. Checked only by name: ${formatCounted(unreadPieces, 'file')} of the log` : '';
   const found = `if all disks failed now, ${riskText(atRisk)} would be lost${unread}`;
   // Without a store, the installation works as it was set up.
   const [usual, withHole] =

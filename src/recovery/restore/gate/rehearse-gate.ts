@@ -16,6 +16,6 @@ export async function rehearseGate(member: ProbedMember, signal: AbortSignal): P
   if (failed === undefined) return;
   throw new AgentError(
     'RESTORE_STEP_FAILED',
-    `the temporary etcd, with the limits of the members, does not pass the acceptance gate: ${failed}`,
+    `the temporary etcd, with the limits of the members, does not pass the checks of a restored cluster: ${failed}`,
   );
 }

@@ -26,7 +26,9 @@ test('a test restore fails where the gate would, and does not blame the snapshot
   const context = testRestoreContext(taken.catalog);
 
   const conditions = { limits: {}, alarms: { carried, action: 'tolerate' } } as const;
-  await expect(testRestore(context, { id, conditions })).rejects.toThrow(/acceptance gate.*corrupt cluster/);
+  await expect(testRestore(context, { id, conditions })).rejects.toThrow(
+    /checks of a restored cluster.*corrupt cluster/,
+  );
   expect((await taken.catalog.get(id)).grade).toBe('hashed');
   expect((await testRestore(context, { id })).report.manifest.grade).toBe('booted');
 });
