@@ -27,7 +27,10 @@ export interface PointSources<P extends PieceSummary = PieceSummary> {
 
 export interface TimeChoice<P extends PieceSummary> {
   readonly route: Route<P>;
-  /** Present if no base is dated before the time. One can still fit, but only the marks tell. */
+  /**
+   * Set if all bases are dated after the time. A base can still lack every later write, which only the
+   * marks of the log show. If none does, this is the error.
+   */
   readonly refusal?: AgentError;
 }
 

@@ -190,7 +190,7 @@ function acceptance(view: OperationView, without: readonly string[]): Change {
       lost: isUndo ? 'the way back: this cannot be undone' : 'nothing: the old data stays on every host',
     },
     notes: [
-      'etcd must pass the acceptance gate. If it fails again, nothing changes, and you can choose again.',
+      'The new cluster must pass its checks. If it fails again, nothing changes, and you can choose again.',
       ...withoutText(
         without,
         'Each of these hosts joins the new cluster when its agent is back. Replace a host that does not come back.',

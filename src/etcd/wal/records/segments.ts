@@ -1,6 +1,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../../base/errors/agent-error.ts';
+import { systemClock } from '../../../base/time/clock.ts';
 import { SEGMENT_NAME } from './wal-entries.ts';
 import { unreadableWal } from './wal-errors.ts';
 
@@ -51,7 +52,7 @@ const SETTLED_MS = 2000;
  *
  * @throws {AgentError} The errors of `listSegments`.
  */
-export async function stampOfLog(directory: string, nowMs = Date.now()): Promise<string | undefined> {
+export async function stampOfLog(directory: string, nowMs = systemClock.now()): Promise<string | undefined> {
   const stamps: string[] = [];
   for (const { path } of await listSegments(directory)) {
     const file = await stat(path).catch(() => undefined);

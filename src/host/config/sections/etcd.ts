@@ -64,7 +64,7 @@ export const etcdSection = z
     binary: absolutePath()
       .exactOptional()
       .describe(
-        'The etcd program. The agent reads the etcd version from it while the member is stopped. If unset: `etcd` on PATH.',
+        'The etcd program. The agent reads the etcd version from it while the member is stopped. If unset: the program that starts the member, or else `etcd` on PATH.',
       ),
     owner: z
       .string()

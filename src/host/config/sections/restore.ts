@@ -38,7 +38,7 @@ export const restoreSection = z
     gateTimeoutSeconds: seconds()
       .default(180)
       .describe(
-        'The restore is rolled back if the new cluster does not pass the acceptance gate, and makes no progress for this many seconds. An etcd that loads a large database makes progress, for at most ten times as long.',
+        'The restore is rolled back if the new cluster does not pass its checks, and makes no progress for this many seconds. An etcd that loads a large database makes progress, for at most ten times as long.',
       ),
     peerGraceSeconds: seconds()
       .default(30)

@@ -13,7 +13,9 @@ const schedule = z
     skipUnchanged: z
       .boolean()
       .default(true)
-      .describe('Skip a run if the newest verified snapshot already has the revision of the member.'),
+      .describe(
+        'Skip a run if the newest verified snapshot already has the keys, leases and users of the member.',
+      ),
   })
   .describe(
     'The schedule for snapshots. If unset, the agent takes snapshots only on command, and as a base for `log`.',

@@ -44,8 +44,8 @@ export class GateDeadline {
     const seconds = Math.round(this.#timeoutMs / 1000);
     const found =
       nowMs - this.#idleSinceMs > this.#timeoutMs
-        ? `the acceptance gate made no progress for ${seconds} s`
-        : `etcd was busy for ${LOADING_TIMEOUTS * seconds} s, but did not pass the acceptance gate`;
+        ? `the checks of the new cluster made no progress for ${seconds} s`
+        : `etcd was busy for ${LOADING_TIMEOUTS * seconds} s, but did not pass the checks of the new cluster`;
     const lacksStatus = responses.some(
       (seen) => seen?.problem?.code === 'ETCD_TIMEOUT' && seen.clusterId === undefined,
     );

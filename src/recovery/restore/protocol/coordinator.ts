@@ -254,7 +254,7 @@ function startRollback(state: CoordinatorState, failure: Failure): CoordinatorTr
 function writesChecked(state: CoordinatorState, clientsWrote: boolean): CoordinatorTransition {
   const settled = { ...state, rollbackPending: false };
   if (!clientsWrote) return propose(settled, 'acceptance', 'rollback', state.failure);
-  const reason = state.failure?.message ?? 'the acceptance gate failed';
+  const reason = state.failure?.message ?? 'the new cluster failed its checks';
   const failure = stuckFailure(
     `${reason}; no automatic rollback, because clients may have written to the new cluster`,
   );

@@ -39,7 +39,7 @@ test('an etcd that is busy and never responds ends the gate after ten timeouts',
   };
   expect([0, 6000, 60_000, 96_000, 102_000].map(leftAt)).toEqual([10_000, 10_000, 10_000, 4000, -2000]);
   expect(deadline.failure(['h1: no leader yet'], [], 102_000).message).toBe(
-    'etcd was busy for 100 s, but did not pass the acceptance gate: h1: no leader yet. If the hosts are only slow, raise `restore.gateTimeoutSeconds` on each of them',
+    'etcd was busy for 100 s, but did not pass the checks of the new cluster: h1: no leader yet. If the hosts are only slow, raise `restore.gateTimeoutSeconds` on each of them',
   );
 });
 
