@@ -26,9 +26,7 @@ export async function restore(run: Run, planned: Planned): Promise<RestoreResult
   const phase = view?.phase ?? 'refused';
   const hasStopped = (await servingPids(site)) !== pids || isPastStop(view);
   const hasObstacle = site.hadTrouble || site.hostsWith('no-login').length > 0;
-  run.ends.push(
-    `restore ${phase}${plan.measured.completeUntil === undefined ? '' : ', with a time of the loss'}`,
-  );
+  run.ends.push(`restore ${phase}${timeText(plan)}`);
   violations.push(...checkRestoreEnd({ discardsCurrent, tookWrites, hasStopped, phase, hasObstacle }));
   if (phase === 'rolled-back') return phase;
   if (view?.phase !== 'finished') return hasStopped ? 'broken' : 'unchanged';
@@ -45,6 +43,10 @@ export async function restore(run: Run, planned: Planned): Promise<RestoreResult
   );
   await checkProof(run, planned);
   return 'finished';
+}
+
+function timeText({ measured }: Planned['plan']): string {
+  return measured.completeUntil === undefined ? '' : ', with a time of the loss';
 }
 
 /** No disaster changes a value on a disk, so no proof may fail. */

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { repeat } from '../../base/tasks/repeat.ts';
+import { repeat, type RepeatedJob } from '../../base/tasks/repeat.ts';
 import type { OperationView } from '../../formats/recovery/operation-view.ts';
 import type { LocalOperation } from '../../recovery/restore/runner/local-operation.ts';
 import type { ControlContext } from '../http/control-handlers.ts';
@@ -31,13 +31,19 @@ export async function watchAllHosts(
     const view = operation.view();
     if (view.endedAt === undefined) context.onProgress({ phase: view.phase, operation: withOthers(view) });
   };
-  const step = async (signal: AbortSignal): Promise<void> => {
+  const step = async (signal: AbortSignal): Promise<number> => {
     const before = told?.hosts;
     told = await askCoordinator(parts, operation, signal);
     if (!isDeepStrictEqual(told?.hosts, before)) show();
+    return ASK_EVERY_MS;
   };
   const ending = new AbortController();
-  const job = { what: 'ask the coordinator', firstWaitMs: ASK_EVERY_MS, everyMs: ASK_EVERY_MS, step };
+  const job: RepeatedJob = {
+    what: 'ask the coordinator',
+    firstWaitMs: ASK_EVERY_MS,
+    everyMs: ASK_EVERY_MS,
+    step,
+  };
   const asking = repeat(job, { clock, log: undefined }, ending.signal);
   const ended = await follow({ ...context, onProgress: show }).finally(async () => {
     ending.abort();

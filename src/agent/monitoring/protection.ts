@@ -75,12 +75,10 @@ export class Protection {
     ]);
     const { found } = this.#parts.backupCheck;
     const { loss: _, ...backups } = found;
-    const { clock, logUploads, offsite } = this.#parts;
-    const areUploadsFailing = (logUploads?.state.problem ?? offsite?.state.waiting) !== undefined;
     const atRisk = checkedRisk(
       ofVoter ?? this.#measure(reading),
-      { ...found, areUploadsFailing },
-      clock.now(),
+      { ...found, areUploadsFailing: this.#areUploadsFailing() },
+      this.#parts.clock.now(),
     );
     const log = this.#describe(stored, isServed(reading, ofVoter));
     return {
@@ -115,12 +113,10 @@ export class Protection {
   }
 
   async #storeUpdate(reading: MemberReading | undefined): Promise<HostVitals['storeUpdate']> {
-    const { clock, logUploads, offsite } = this.#parts;
-    const nowMs = clock.now();
+    const nowMs = this.#parts.clock.now();
     const sinceMs = (await this.#awaitsStore(reading)) ? (this.#updateSinceMs ?? nowMs) : undefined;
     this.#updateSinceMs = sinceMs;
-    const { problem, hasFailedBase = false } = logUploads?.state ?? {};
-    const hasFailed = hasFailedBase || (problem ?? offsite?.state.waiting) !== undefined;
+    const hasFailed = this.#areUploadsFailing() || this.#parts.logUploads?.state.hasFailedBase === true;
     return storeUpdateOf({ sinceMs, hasFailed, sizeBytes: reading?.status.dbSizeBytes ?? 0 }, nowMs);
   }
 
@@ -132,6 +128,11 @@ export class Protection {
     if (serves(reading) && this.#uploadsLog()) return this.#storedLog() === undefined;
     if (offsite.state.newest !== undefined) return false;
     return found === undefined || (await this.#hasSnapshot());
+  }
+
+  #areUploadsFailing(): boolean {
+    const { logUploads, offsite } = this.#parts;
+    return (logUploads?.state.problem ?? offsite?.state.waiting) !== undefined;
   }
 
   #uploadsLog(): boolean {

@@ -45,7 +45,10 @@ export function columnsOf({ isTTY, columns = 0 }: Pick<OutputStream, 'isTTY' | '
  *
  * @param stream - Where text for people goes. If it is a terminal, long lines are wrapped. Omit it for JSON.
  */
-export function printableLines(lines: readonly string[], stream?: OutputStream): string {
+export function printableLines(
+  lines: readonly string[],
+  stream?: Pick<OutputStream, 'isTTY' | 'columns'>,
+): string {
   const columns = columnsOf(stream ?? {});
   const shown = columns === Infinity ? lines.map(printable) : lines.flatMap((line) => fitted(line, columns));
   return shown.map((line) => `${line}\n`).join('');

@@ -59,7 +59,7 @@ export async function planFromRequest(
     const plan = await planOperation(task.planner, withSnapshot(input, reached), viewing, task.signal);
     // An operator who names an earlier point, or replaces a cluster that has writes, wants no newer data.
     const advised =
-      goesBack || (source.from === 'file' && servesWrites(plan))
+      goesBack || replacesWritesByFile(request, plan)
         ? plan
         : recommendCopy(plan, await newestCopy(), task.history.record.generations);
     return withPoint(advised, reached);
@@ -68,8 +68,8 @@ export async function planFromRequest(
   }
 }
 
-function servesWrites({ measured }: RestorePlan): boolean {
-  return measured.quorum === 'alive' && (measured.newest?.revision ?? 0) > 1;
+function replacesWritesByFile({ source }: PlanRequest, { measured }: RestorePlan): boolean {
+  return source.from === 'file' && measured.quorum === 'alive' && (measured.newest?.revision ?? 0) > 1;
 }
 
 /**

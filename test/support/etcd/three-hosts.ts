@@ -1,4 +1,5 @@
 import type { HostFacts } from '../../../src/formats/recovery/host-facts.ts';
+import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import { decidePlan } from '../../../src/recovery/restore/plan/plan-restore.ts';
 import { sampleManifest } from '../sample-manifest.ts';
 
@@ -57,7 +58,7 @@ export function stopped(number: number, revision: number, changes: Partial<Data>
   return { ...wiped(number), found: 'stopped', clusterId: data.clusterId, memberId: data.memberId, data };
 }
 
-export function planOf(facts: HostFacts[], without: string[] = []) {
+export function planOf(facts: HostFacts[], without: string[] = []): RestorePlan {
   const flags = { skipHashCheck: false, discardCurrent: false, allowForeign: false, disarmAlarms: false };
   return decidePlan(
     { ...flags, snapshot: 'latest', without },

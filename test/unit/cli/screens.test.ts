@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { test } from 'vitest';
 import { clusterStatusText } from '../../../src/cli/host/cluster-status.ts';
 import { operationText } from '../../../src/cli/restore/operation-text.ts';
 import type { ShownPlan } from '../../../src/cli/restore/plan-loss.ts';

@@ -28,7 +28,6 @@ export function takeEnvironment(
 ): Environment {
   const notifySocket = variables['NOTIFY_SOCKET'];
   const configFile = variables['LIFEBOAT_CONFIG'];
-  const journalStream = variables['JOURNAL_STREAM'];
   const watchdogUsec = watchdogOf(variables, pid);
   const [cacheDirectory] = (variables['CACHE_DIRECTORY'] ?? '').split(':');
   for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID'])
@@ -38,10 +37,14 @@ export function takeEnvironment(
     ...(isGiven(configFile) ? { configFile } : {}),
     ...(isGiven(notifySocket) ? { notifySocket } : {}),
     ...(watchdogUsec === undefined ? {} : { watchdogUsec }),
-    ...(isGiven(journalStream) ? { journalStream } : {}),
+    ...journalOf(variables),
     ...(isGiven(cacheDirectory) ? { cacheDirectory } : {}),
     ...crashOf(variables),
   };
+}
+
+function journalOf({ JOURNAL_STREAM: journalStream }: NodeJS.ProcessEnv): Pick<Environment, 'journalStream'> {
+  return isGiven(journalStream) ? { journalStream } : {};
 }
 
 /**

@@ -12,7 +12,6 @@ import {
 } from '../../../../src/cli/setup/setup-plan-text.ts';
 import { resultText, type SetupResult } from '../../../../src/cli/setup/setup-text.ts';
 import { printableLines } from '../../../../src/cli/terminal/printable.ts';
-import type { OutputStream } from '../../../../src/cli/terminal/terminal.ts';
 import { draftText } from '../../../../src/host/config/draft/draft-text.ts';
 import { parseConfig } from '../../../../src/host/config/load/load-config.ts';
 import { draftConfig } from '../../../../src/host/discovery/draft-config/draft-config.ts';
@@ -116,7 +115,7 @@ async function addingBucket(otherTexts: Record<string, string> = {}): Promise<Pl
 }
 
 function onTerminal(lines: readonly string[]): string {
-  return printableLines(lines, { isTTY: true, columns: COLUMNS } as OutputStream);
+  return printableLines(lines, { isTTY: true, columns: COLUMNS });
 }
 
 function screenOf(setup: PlannedSetup): string {

@@ -7,7 +7,6 @@ import { assessCluster } from '../../../../src/health/assessment/assess-cluster.
 import { lossOfStoppedCluster } from '../../../../src/health/assessment/loss/loss-of-stopped-cluster.ts';
 import { mayFenceStray, witnessesAgainst } from '../../../../src/health/assessment/members/find-strays.ts';
 import { mayFenceRefilled } from '../../../../src/health/assessment/members/member-logs.ts';
-import { sampleManifest } from '../../../support/sample-manifest.ts';
 import {
   AUTH,
   CLUSTER,
