@@ -107,7 +107,7 @@ test('only spaces change, whatever the line is', () => {
 });
 
 test('a pipe, a terminal of unknown size and the content of a file get whole lines', () => {
-  const stream = (facts: object) => Object.assign(new PassThrough(), facts);
+  const stream = (facts: { isTTY?: boolean; columns: number }) => Object.assign(new PassThrough(), facts);
   const narrow = stream({ isTTY: true, columns: 30 });
 
   expect(printableLines([TEXT], narrow)).toBe('the member has no leader, and\ntwo hosts do not answer\n');
