@@ -137,7 +137,8 @@ function guessHomes(
 ): (readonly [File, string | undefined])[] {
   return splitAtBeginnings(files, candidates).flatMap((between, at) => {
     const fits = (each: Named): boolean =>
-      canBeOne(between, each.files) && !(at === 0 && followsFork(each, knownIds));
+      canBeOne(between, each.files) &&
+      !(at === 0 && (followsFork(each, knownIds) || restartsIndex(each, files.filter(isPiece))));
     const origin = candidates.slice(0, Math.max(1, at)).findLast(fits)?.origin;
     return between.map((file) => [file, origin] as const);
   });
@@ -201,6 +202,17 @@ function followsFork({ origin, files }: Named, knownIds: ReadonlySet<string>): b
 }
 
 /**
+ * Whether a history begins after the last of some pieces, at a lower raft index. `goesBack` misses
+ * this if the history passes their index, or ends, within the time by which clocks can differ.
+ */
+function restartsIndex({ beginMs, files }: Named, pieces: readonly File[]): boolean {
+  const reached = highestOf(pieces, RAFT_INDEX.atLeast);
+  const isShort = (file: File): boolean =>
+    !isPiece(file) && showsPosition(file) && (RAFT_INDEX.atMost(file) ?? Infinity) < reached;
+  return highestOf(pieces, timeOf) < beginMs && files.some(isShort);
+}
+
+/**
  * Whether a snapshot gives up the history of its cluster ID that has no origin. 0.3.0 wrote a name
  * there that no file has.
  *
@@ -215,7 +227,7 @@ export function givesUpUnnamed(
 
 function canBeOne(one: readonly File[], other: readonly File[]): boolean {
   const [a = [], b = []] = [one, other].map((files) => files.filter(showsPosition));
-  return !POSITIONS.some((position) => goesBack(a, b, position) || goesBack(b, a, position));
+  return ![REVISION, RAFT_INDEX].some((position) => goesBack(a, b, position) || goesBack(b, a, position));
 }
 
 /** A point has an old state, and a copied file has no time. */
@@ -229,13 +241,15 @@ interface Position {
   readonly atMost: (file: File) => number | undefined;
 }
 
-const POSITIONS: readonly Position[] = [
-  { atLeast: (file) => ('takenAt' in file ? file.revision : undefined), atMost: highestRevisionIn },
-  {
-    atLeast: (file) => ('takenAt' in file ? (file.history?.index ?? file.consistentIndex) : file.lastIndex),
-    atMost: (file) => ('takenAt' in file ? (file.history?.lastIndex ?? file.history?.index) : file.lastIndex),
-  },
-];
+const REVISION: Position = {
+  atLeast: (file) => ('takenAt' in file ? file.revision : undefined),
+  atMost: highestRevisionIn,
+};
+
+const RAFT_INDEX: Position = {
+  atLeast: (file) => ('takenAt' in file ? (file.history?.index ?? file.consistentIndex) : file.lastIndex),
+  atMost: (file) => ('takenAt' in file ? (file.history?.lastIndex ?? file.history?.index) : file.lastIndex),
+};
 
 function highestRevisionIn(file: File): number | undefined {
   return 'takenAt' in file ? file.revision : file.revisionAtMost;

@@ -290,6 +290,24 @@ test.for([
   });
 });
 
+test.for([
+  ['a restore by hand, seconds after the last piece,', 1000, 2],
+  ['a member whose clock is ahead, while the pieces go on,', -1, 1],
+] as const)('%s shows a lower raft index than an old cluster had', ([, afterMs, histories]) => {
+  const { snapshots: stored, storedPieces: pieces } = played('0.4.0', true, ['run']);
+  const [base = sampleManifest()] = stored;
+  const { lastMs = 0, lastIndex = 0, revisionAtMost = 0 } = pieces.at(-1) ?? {};
+  const named: SnapshotManifest = {
+    ...base,
+    id: 'named',
+    agent: 'another',
+    takenAt: new Date(lastMs + afterMs).toISOString(),
+    revision: revisionAtMost,
+    history: { origin: '1'.repeat(64), index: lastIndex - 1 },
+  };
+  expect(chainsOf({ snapshots: [...stored, named], pieces })).toHaveLength(histories);
+});
+
 test('a note names a second cluster, and an undo as its possible cause', () => {
   const world = played('0.4.0', false, ['take-over', 'run']);
   const survey = surveyOf(world, newHosts(world, undefined));
