@@ -71,7 +71,8 @@ export class RestoreProofs {
       2 * LOOK_TIMEOUT_MS,
     );
     const states = this.#wanted().map(({ state }) => state);
-    const last = states.at(-1);
+    // A later restore has replaced the values that an earlier proof compared.
+    const last = states.find(({ operation }) => operation === this.#restores().at(-1)?.operation);
     return (
       states.find(({ repair }) => repair !== undefined) ??
       states.find(({ outcome }) => outcome === 'running') ??

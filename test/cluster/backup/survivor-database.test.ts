@@ -131,6 +131,10 @@ variant('the proof goes on after a restart without the old data, and --at now re
   await expectContentsEverywhere(scene, contents);
   await expect.poll(() => proofOn(scene, h1), PATIENT).toBe('passed');
   expect((await lab.cli(h2, 'status', '--all')).stdout).toContain('compared with the log, and are equal.');
+
+  // The result says nothing about the values of a later restore.
+  await run(scene, h1, await plan(scene, h1, '--discard-current'));
+  await expect.poll(() => proofOn(scene, h1), PATIENT).toBeUndefined();
 });
 
 variant('a snapshot that no other member confirmed does not hide a wrong value', async () => {
