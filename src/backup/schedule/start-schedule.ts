@@ -157,9 +157,9 @@ export class Schedule {
     const nowMs = clock.now();
     const isFromFuture = tally.isFromFuture(this.#record, { nowMs, longestWaitMs: this.#longestWaitMs });
     if (isFromFuture)
-      log.warn(
+      log.info(
         { nextDueAt: this.#record.nextDueAt },
-        'schedule record does not fit the clock or the schedule, one extra run is possible',
+        'the schedule or the clock has changed; one extra run is possible',
       );
     const pending = tally.runsToCatchUp(this.#record, nowMs);
     this.#record = tally.withInterruptedRun(this.#record, nowMs);

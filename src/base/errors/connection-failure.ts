@@ -42,7 +42,7 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
     /(?:ENOTFOUND|EAI_AGAIN|Name resolution failed for target) (?:dns:)?([\w.-]+)/,
     'the name $1 does not resolve',
   ],
-  [/ECONNREFUSED|connect ENOENT/, 'nothing listens at this address'],
+  [/ECONNREFUSED|connect ENOENT/, 'nothing listens there'],
   [/connect (EACCES|EPERM)/, 'this user may not connect to this address'],
   [/E(HOST|NET)UNREACH/, 'the network has no route to this address'],
   [/ETIMEDOUT/, 'the other side does not answer'],

@@ -32,7 +32,7 @@ export const ERROR_CODES = {
   CONFIG_INVALID: {
     retryable: false,
     exitStatus: 2,
-    hint: 'Correct the lines named above. List all problems with `lifeboat config check`.',
+    hint: 'Correct the lines named above.',
   },
   CANCELLED: {
     retryable: true,
@@ -653,7 +653,7 @@ export const ERROR_CODES = {
   GUARD_QUORUM_ALIVE: {
     retryable: false,
     exitStatus: 3,
-    hint: 'The cluster works. The alternatives repair its failed members. To restore and lose the current data, add `--discard-current`.',
+    hint: 'The cluster works. To restore anyway, and lose its current data, add `--discard-current`.',
   },
   GUARD_HOSTS_MISSING: {
     retryable: true,

@@ -5,7 +5,7 @@ import type { RunInSession, Session } from '../session.ts';
 export function addHistoryCommands(program: Command, run: RunInSession): void {
   program
     .command('history')
-    .description('Decide about data that was replaced without lifeboat')
+    .description('Accept the data of a cluster that was restored or wiped by hand')
     .command('accept')
     .description('Keep the data that the cluster has now; deletes no snapshot')
     .action((_options: unknown, command: Command) => run(command, acceptHistory));

@@ -286,7 +286,7 @@ function snapshotFields(
       'newest verified',
       newestVerified === undefined
         ? 'none'
-        : `${shortIdOf(newestVerified.id)}, ${formatSnapshotAge(newestVerified, nowMs)}, revision ${formatCount(newestVerified.revision)}, ${newestVerified.grade}`,
+        : `${shortIdOf(newestVerified.id)}, ${formatSnapshotAge(newestVerified, nowMs)}, revision ${formatCount(newestVerified.revision)}`,
     ],
     [
       'WRONG DATE',
@@ -347,7 +347,12 @@ function scheduleFields(
   return [
     ['when', `${cron} (${timeZone})${running ? ', running now' : ''}`],
     ['next', next === undefined ? undefined : formatTime(next)],
-    ['last', last === undefined ? 'none yet' : `${last.outcome} ${formatAge(last.endedAt, nowMs)}${detail}`],
+    [
+      'last',
+      last === undefined
+        ? 'no scheduled run yet'
+        : `${last.outcome} ${formatAge(last.endedAt, nowMs)}${detail}`,
+    ],
     ['not run', dropped + missed === 0 ? undefined : `${dropped} dropped, ${missed} missed`],
   ];
 }

@@ -13,14 +13,12 @@ const COLUMNS = [
 
 /** Formats the current state of an operation, with one line for each host. */
 export function operationBlock(view: OperationView, nowMs: number, paint: Paint): string[] {
+  // Only the coordinator knows the phases of the hosts, and only until its agent restarts.
+  const isKnown = view.hosts.some(({ phase, reachable }) => phase !== undefined || !reachable);
+  const rows = view.hosts.map((host) => hostRow(host, paint));
   return [
     ...lineWithText(operationTitle(view, nowMs, paint), `coordinator ${view.coordinator ?? 'unknown'}`),
-    ...indent(
-      formatTable(
-        COLUMNS,
-        view.hosts.map((host) => hostRow(host, paint)),
-      ),
-    ),
+    ...(isKnown ? indent(formatTable(COLUMNS, rows)) : []),
     ...indent(
       view.hosts.flatMap((host) =>
         host.failure === undefined ? [] : messageLines(failureText(host.agent, host.failure), '    '),

@@ -46,7 +46,7 @@ function restoreFields(plan: RestorePlan & ShownPlan): Field[] {
   const members = `${formatCounted(decided.hosts.length, 'member')}; ${toleranceText(measured.faultTolerance)}`;
   return [
     ['restores', `${sourceText(plan)}: ${keys}revision ${formatCount(revision)}`],
-    ['members', fileMembersText(measured)?.concat(', says the file')],
+    ['members', fileMembersText(measured)?.concat(' (when the file was saved)')],
     ['loses', describeLoss(plan)],
     ['checks', checksText(plan)],
     ['then', [revisionText(plan), ...(decided.without.length === 0 ? [] : [`the cluster has ${members}`])]],

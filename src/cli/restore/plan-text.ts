@@ -13,6 +13,7 @@ import { commandText } from '../../formats/status/next-command.ts';
 import { layoutOf } from '../../recovery/restore/operation/layout.ts';
 import { pointLines } from '../snapshot/choose/point-options.ts';
 import type { Paint } from '../terminal/colour.ts';
+import { gradeText } from '../terminal/grade-text.ts';
 import { hostsText } from '../terminal/hosts-text.ts';
 import { verbatim } from '../terminal/printable.ts';
 import { formatFields, formatTable, indent } from '../terminal/table.ts';
@@ -88,12 +89,6 @@ const QUORUM = {
   unknown: 'may have quorum; this restore replaces its data',
 } as const;
 
-const GRADES: Readonly<Record<string, string>> = {
-  raw: 'raw: the structure is valid; there is no hash to compare',
-  hashed: 'hashed: the SHA-256 that etcd added matches',
-  booted: 'booted: it passed a test restore',
-};
-
 function snapshotLines({ decided, measured, point }: RestorePlan & ShownPlan): string[] {
   const { snapshot, holders, skipHashCheck, reason } = decided;
   const taken = { ...snapshot, agent: snapshot.takenBy };
@@ -103,7 +98,7 @@ function snapshotLines({ decided, measured, point }: RestorePlan & ShownPlan): s
     ['revision', formatCount(snapshot.revision)],
     ['keys', snapshot.keyCount === undefined ? 'unknown' : formatCount(snapshot.keyCount)],
     ['size', formatBytes(snapshot.sizeBytes)],
-    ['grade', GRADES[snapshot.grade] ?? snapshot.grade],
+    ['grade', gradeText(snapshot.grade)],
     ['test restore', measured.byHand === undefined ? testRestoreText(decided) : undefined],
     ['sha256', snapshot.sha256],
     ['cluster', snapshot.clusterId ?? 'unknown'],

@@ -25,7 +25,7 @@ export function addSetupCommands(program: Command, run: RunInSession): void {
     .option('--s3-endpoint <url>', 'URL of an S3-compatible server (default: AWS)')
     .option('--s3-region <region>', 'region of the bucket')
     .option('--s3-ca <file>', 'CA of the certificate of this server')
-    .option('--recover <file>', 'take the off-site settings and the signers from a recovery file')
+    .option('--recover <file>', 'read the off-site copies of lost hosts, with their recovery file')
     .option('--read-only', 'with --recover: never write to the store, for staging or practice')
     .description('Set up the agent on this host: configuration, service and first snapshot')
     .action((options: SetupOptions, command: Command) =>

@@ -177,7 +177,10 @@ function joinOptions(config: Config): string[] {
 export function joinText(joins: readonly JoinCommand[], config: Config): string[] {
   const needsCredentials = config.snapshots.offsite?.s3?.credentialsFile !== undefined;
   return [
-    'Run each command on its host, and paste its token when it asks. A new host needs the package first. A token works once, for one hour:',
+    'Run each command on its host, and paste its token when it asks. A new host needs the package first. A token works once, for one hour.',
+    ...(needsCredentials
+      ? ['Each host also needs the credentials of the bucket: add `--s3-credentials FILE`.']
+      : []),
     ...joins.flatMap(({ address, token, host, from }) => [
       '',
       from === undefined
@@ -186,9 +189,6 @@ export function joinText(joins: readonly JoinCommand[], config: Config): string[
       `  ${shellCommand(['lifeboat', 'join', address, ...joinOptions(config)])}`,
       ...indent(verbatim([`token: ${token}`])),
     ]),
-    ...(needsCredentials
-      ? ['', 'Add `--s3-credentials FILE` to give the host the credentials of the bucket.']
-      : []),
   ];
 }
 

@@ -52,13 +52,20 @@ const AGENT = {
 const NO_HEARTBEAT =
   'The heartbeat is off: a recovery file does not bring it back. If the lost hosts had one, set it up again after the restore. See "Heartbeat" in docs/monitoring.md.';
 
+function recoveryFileText(path: string, { snapshots: { offsite } }: Config): string[] {
+  const store = `Store ${path} off-site. It contains no secrets.`;
+  if (offsite === undefined) return [store];
+  const key = offsite.encryptTo.length === 0 ? '' : ', the private key';
+  return [store, `If all hosts are lost, you need one such file${key} and access to the store.`];
+}
+
 /** Shows what was done, and what to do next. */
 export function resultText(result: SetupResult, config: Config, commandPrefix: string): string[] {
   const { agent, snapshot, recoveryFile, silentPeers, otherAgents, joins, reason, next } = result;
   return [
     AGENT[agent],
     snapshotText(snapshot),
-    ...(recoveryFile.isNew ? [`Store ${recoveryFile.path} off-site. It contains no secrets.`] : []),
+    ...(recoveryFile.isNew ? recoveryFileText(recoveryFile.path, config) : []),
     ...takeoverText(result.offsite),
     ...result.missingSecrets.map(
       ({ path, option }) =>

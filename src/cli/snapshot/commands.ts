@@ -8,6 +8,7 @@ import { exitStatusOfError } from '../exit-status.ts';
 import { addFilesCommands } from '../files/commands.ts';
 import { pathForAgent, sendPath } from '../send-path.ts';
 import type { Session, RunInSession } from '../session.ts';
+import { gradeText } from '../terminal/grade-text.ts';
 import { formatFields, indent } from '../terminal/table.ts';
 import { warningPrinter } from '../terminal/warning.ts';
 import { addDeleteCommand } from './manage/delete.ts';
@@ -149,7 +150,7 @@ function manifestFields(
     ['revision', formatCount(revision)],
     ['keys', keyCount === undefined ? undefined : formatCount(keyCount)],
     ['size', formatBytes(sizeBytes)],
-    ['check', grade],
+    ['check', gradeText(grade)],
     ['disputed', disputeOf(manifest)],
     ['method', METHODS[method]],
     ['log', walEntriesNewer === undefined ? undefined : newerEntriesText(walEntriesNewer)],

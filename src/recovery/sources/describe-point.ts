@@ -2,7 +2,7 @@ import { isBaseFrom } from '../../backup/catalog/ranking/base-index.ts';
 import { undatedKind } from '../../backup/catalog/ranking/dates.ts';
 import type { TimeReading } from '../../backup/points/read-marks.ts';
 import { AgentError } from '../../base/errors/agent-error.ts';
-import { formatCount } from '../../base/text/units.ts';
+import { formatCount, formatCounted } from '../../base/text/units.ts';
 import type { WantedPoint, ReachedPoint } from '../../formats/log/point.ts';
 import { FROM_DATABASE, isPointSnapshot, pointRecordOf } from '../../formats/snapshot/point-snapshot.ts';
 import type { SnapshotManifest, ReplayCheck } from '../../formats/snapshot/snapshot-manifest.ts';
@@ -61,7 +61,7 @@ function replayText({ checkpoints, uncheckedEntries }: ReplayCheck): string {
   const equal =
     checkpoints === 0
       ? 'the log had no revision to compare with the replay'
-      : `the replay had the member's revision at ${formatCount(checkpoints)} checkpoint${checkpoints === 1 ? '' : 's'}`;
+      : `the replay had the same revision as etcd in ${formatCounted(checkpoints, 'comparison')}`;
   const last = uncheckedEntries === 1 ? 'entry' : `${formatCount(uncheckedEntries)} entries`;
   return uncheckedEntries === 0 ? equal : `${equal}; nothing can check the last ${last}`;
 }

@@ -52,7 +52,7 @@ export async function proveRestore(
     const found = `the replay is at revision ${replayed.revision}, but the member was at ${restored.revision}`;
     throw replayDiffers(replayed.index, found, replayed.checked);
   }
-  onProgress({ phase: 'comparing the replay with the restored file' });
+  onProgress({ phase: 'this is the last step' });
   const source = `a replay from snapshot ${base.id}`;
   const { keyCount, others } = await findDifferences(task, replayed, restored);
   if (keyCount === 0 && others.length === 0)

@@ -43,9 +43,7 @@ test('what loses least is proposed first, and does what it says', async () => {
   await save(scene, h1);
   await putKeys(h1, 10, 'later-');
   const contents = await contentsOf(scene, h1);
-  expect(await proposedInstead(scene, h2)).toEqual([
-    'the cluster has quorum and all members are running (h1, h2, h3). Loses nothing.',
-  ]);
+  expect(await proposedInstead(scene, h2)).toEqual([]);
 
   await loseMembers(scene, [h3]);
   await untilQuorumIsBack(scene, [h1, h2]);

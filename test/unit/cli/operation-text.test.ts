@@ -103,7 +103,7 @@ test('status starts with the state and the quorum of etcd', () => {
 
     snapshots
       stored           12 in /var/lib/etcd-lifeboat/snapshots, 300 MiB
-      newest verified  abc123, 32m 0s ago, revision 1,234, hashed
+      newest verified  abc123, 32m 0s ago, revision 1,234
 
     schedule
       when     */30 * * * * (UTC)

@@ -11,6 +11,7 @@ import { recoveryPathOf } from '../../../host/identity/recovery-file.ts';
 import { wholeId } from '../../ids/whole-id.ts';
 import type { RunInSession, Session } from '../../session.ts';
 import { confirmChange } from '../../terminal/confirm.ts';
+import { gradeText } from '../../terminal/grade-text.ts';
 import { formatFields, indent } from '../../terminal/table.ts';
 import {
   HISTORY_OPTION,
@@ -151,7 +152,7 @@ function fetchText(fetched: ControlResult<'snapshot.fetch'>): string[] {
       formatFields([
         ['revision', formatCount(revision)],
         ['size', formatBytes(sizeBytes)],
-        ['check', grade],
+        ['check', gradeText(grade)],
         ['disputed', disputeOf(manifest)],
         ['included files', fetched.fileCount === undefined ? undefined : formatCount(fetched.fileCount)],
         ['path', path],

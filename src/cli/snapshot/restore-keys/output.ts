@@ -172,9 +172,9 @@ function planLines(view: RestoreKeysView, paint: Paint): string[] {
     ...indent(
       formatFields(countFields(plan, (heading.input.exact ?? heading.input.insteadOf) !== undefined)),
     ),
-    ...keyLines(view.toWrite, counts.create, ['CREATE', 'SNAPSHOT']),
+    ...keyLines(view.toWrite, counts.create, ['CREATE', 'MOD REVISION']),
     ...conflictLines(view.conflicts, counts.conflict + counts.overwrite, paint),
-    ...keyLines(view.toDelete, counts.delete, ['DELETE', 'CLUSTER']),
+    ...keyLines(view.toDelete, counts.delete, ['DELETE', 'MOD REVISION']),
   ];
 }
 

@@ -85,8 +85,8 @@ function bringBack(absent: readonly SilentHost[], inviter: string | undefined): 
   const hosts = absent.map(({ agent }) => agent);
   const causes = [...new Set(absent.map(causeOf))].join('; ');
   const [them, their] = hosts.length === 1 ? ['it', 'its agent'] : ['them', 'their agents'];
-  const invites = hosts.map((name) => `\`${inviteAgainCommand(name)}\``).join(' and ');
-  const newDisk = inviter === undefined ? '' : `. For new disks, run ${invites} on ${inviter}`;
+  const invite = inviteAgainCommand(hosts.length === 1 ? hosts.join() : 'HOST');
+  const newDisk = inviter === undefined ? '' : `. To reinstall a host, run \`${invite}\` on ${inviter}`;
   return {
     action: 'start',
     hosts,

@@ -7,7 +7,7 @@ import type { Successor } from '../../history/successors.ts';
 import { planWith } from './commands.ts';
 
 const UNDO_NOTE = 'if the cluster is not good; returns to the old data, and loses later writes';
-const CLEAN_NOTE = 'on each host, after you checked the cluster; deletes the old data';
+const CLEAN_NOTE = 'on each host with old data, after you checked the cluster; deletes it';
 
 /** Returns the command that plans an aborted or rolled back operation anew. */
 export function commandAfterFailure({ decided }: OperationPlan): NextCommand {

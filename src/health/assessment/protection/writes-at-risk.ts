@@ -121,7 +121,7 @@ export function describeRisk(
   return sentence(
     newest === undefined
       ? 'you could restore data of unknown age'
-      : `the loss is unknown. The last copy is from ${formatRoughAge(newest, nowMs)}`,
+      : `the loss is unknown. Off-site snapshot: ${formatRoughAge(newest, nowMs)}`,
   );
 }
 

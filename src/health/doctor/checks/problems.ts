@@ -147,7 +147,7 @@ function agreementCheck({ uncompared }: HostVitals): Check {
     return ok(id, 'no other voting member has another revision, and no hash is known to differ');
   return {
     ...skipped(id, `could not compare this member with ${uncompared.join(', ')}`),
-    hint: 'A comparison needs voting members with quorum, and agents of release 0.4.0 or later. Under load, it can also need `snapshots.log`.',
+    hint: 'If an agent has just started, repeat this in a minute. A comparison needs voting members with quorum, and agents of release 0.4.0 or later. Under load, it can also need `snapshots.log`.',
   };
 }
 

@@ -101,7 +101,7 @@ function clientFilesFor(
   if (usable && certFile !== undefined && keyFile !== undefined) {
     open.push({
       key: 'etcd.tls.certFile',
-      why: 'this is the server certificate of etcd, which works for clients too. A separate one for the agent is better.',
+      why: 'the agent will use the server certificate of etcd. That works, but a client certificate of its own is safer.',
     });
     return { certFile, keyFile };
   }

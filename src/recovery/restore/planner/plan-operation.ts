@@ -219,7 +219,7 @@ async function decideOrPropose<T>(
   } catch (cause) {
     const { code, message, details } = asAgentError(cause);
     const found = await checkProposals(call, proposalsFor(input, seen, undefined), signal);
-    const proposals = found.map(adviceSentence);
+    const proposals = found.filter(({ action }) => action !== 'nothing').map(adviceSentence);
     throw new AgentError(code, message, { cause, details: { ...details, proposals } });
   }
 }

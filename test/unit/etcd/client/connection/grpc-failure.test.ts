@@ -110,10 +110,7 @@ test('an aborted call is cancelled, and a timeout signal is a timeout', () => {
 });
 
 test.for([
-  [
-    'Last error: Error: connect ECONNREFUSED [::1]:2379. Resolution note: ',
-    'nothing listens at this address',
-  ],
+  ['Last error: Error: connect ECONNREFUSED [::1]:2379. Resolution note: ', 'nothing listens there'],
   ['Name resolution failed for target dns:m1.test:2379', 'the name m1.test does not resolve'],
   [
     '80:error:0A00010B:SSL routines:ssl3_get_record:wrong version number:ssl3_record.c:354:\n',

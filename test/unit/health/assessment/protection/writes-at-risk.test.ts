@@ -58,7 +58,7 @@ const olderAgent = { offsiteDataAt: new Date(ago(59 * 60)).toISOString() };
 test.each([
   [[writes(1800), writes(7), unknown, olderAgent], 'writes', 'the last 7 s of writes would be lost'],
   [[writes(3), { atRisk: { what: 'nothing', seconds: 0 } }], 'nothing', '0 s of writes would be lost'],
-  [[unknown, olderAgent], 'unknown', 'the loss is unknown. The last copy is from 59 min ago'],
+  [[unknown, olderAgent], 'unknown', 'the loss is unknown. Off-site snapshot: 59 min ago'],
   [[{ atRisk: { what: 'everything' } }], 'everything', 'all data would be lost: no off-site copy is known'],
 ] as const)('the host that knows most speaks for the cluster, in one line: %#', (hosts, what, text) => {
   const { atRisk, offsite } = describeRisk(hosts, NOW_MS);
