@@ -114,7 +114,7 @@ test.skipIf(whyNoBrowser !== undefined)(
     for (const { page } of windows) {
       await page.keyboard.press('Tab');
       await page.keyboard.press('Enter');
-      await page.getByRole('button', { name: 'Copied' }).waitFor();
+      await page.getByRole('button', { name: 'Copied' }).first().waitFor();
       expect(await page.evaluate('navigator.clipboard.readText()')).toBe('lifeboat snapshot save');
     }
     await save(scene, h1);
