@@ -124,7 +124,7 @@ test.each(RELEASES.slice(1))(
     // dcf06fc is told to upgrade before it gets a manifest or a plan, which have these fields.
     const needsUpgrade = (field: string): boolean =>
       release.commit === 'dcf06fc' &&
-      /\.(history|imported|fileMembers\[\]|replayCheck|byHand|hosts\[\]\.isStray)$/.test(field);
+      /\.(history|imported|fileMembers\[\]|replayCheck|completeUntil|byHand|hosts\[\]\.isStray)$/.test(field);
     expect(added.filter((field) => isRefused(field) && !needsUpgrade(field))).toEqual([]);
     expect(today.protocol).toBeGreaterThanOrEqual(previous.protocol + Math.min(added.length, 1));
   },
