@@ -45,10 +45,13 @@ export async function watchAllHosts(
     step,
   };
   const asking = repeat(job, { clock, log: undefined }, ending.signal);
-  const ended = await follow({ ...context, onProgress: show }).finally(async () => {
+  let ended: OperationView;
+  try {
+    ended = await follow({ ...context, onProgress: show });
+  } finally {
     ending.abort();
     await asking.ended;
-  });
+  }
   for (let count = 0; count < ASKS_AFTER_END; count += 1) {
     told = await askCoordinator(parts, operation, context.signal);
     if (told === undefined || told.endedAt !== undefined) break;
