@@ -6,7 +6,7 @@ import type { AtRisk, LogStatus } from '../../formats/log/log-status.ts';
 import type { HostVitals } from '../../formats/status/host-vitals.ts';
 import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import { describeLog, type LogFacts } from '../../health/assessment/protection/describe-log.ts';
-import { storeUpdateOf } from '../../health/assessment/protection/store-update.ts';
+import { isResuming, storeUpdateOf } from '../../health/assessment/protection/store-update.ts';
 import {
   checkedRisk,
   writesAtRisk,
@@ -50,6 +50,8 @@ export class Protection {
   #copyTakenAt = '';
   /** See `UpdateFacts`. */
   #updateSinceMs: number | undefined;
+  /** See `LogFacts`. */
+  #blockedAtMs: number | undefined;
 
   constructor(parts: ProtectionParts, signal: AbortSignal) {
     this.#parts = parts;
@@ -125,7 +127,7 @@ export class Protection {
     const { offsite } = this.#parts;
     const found = offsite?.context.findings.current;
     if (offsite === undefined || found?.isReadOnly === true) return false;
-    if (serves(reading) && this.#uploadsLog()) return this.#storedLog() === undefined;
+    if (serves(reading) && this.#uploadsLog()) return this.#storedLog() === undefined || this.#resumesUploads();
     if (offsite.state.newest !== undefined) return false;
     return found === undefined || (await this.#hasSnapshot());
   }
@@ -185,9 +187,17 @@ export class Protection {
   #awaitsUploads(reading: MemberReading | undefined): boolean {
     const { clock, logUploads } = this.#parts;
     if (logUploads === undefined) return false;
+    if (serves(reading) && this.#resumesUploads()) return true;
     const { hasBase, problem, withheld } = logUploads.state;
     const isNew = clock.now() - this.#startedAtMs < TAKE_OVER_SECONDS * 1000;
     return (hasBase ?? problem ?? withheld) === undefined && (isNew || !serves(reading));
+  }
+
+  #resumesUploads(): boolean {
+    const { clock, logUploads } = this.#parts;
+    if (this.#storedLog() === undefined || this.#areUploadsFailing()) return false;
+    const resumedAtMs = Math.max(logUploads?.state.beganAtMs ?? 0, this.#blockedAtMs ?? 0);
+    return isResuming({ resumedAtMs, completeAtMs: this.#completeAtMs }, clock.now());
   }
 
   #storedLog(): RiskFacts['log'] {
@@ -222,11 +232,14 @@ export class Protection {
     const { archive, clock, logUploads, operations } = this.#parts;
     if (archive === undefined) return undefined;
     const { hasBase, uploader, problem, withheld } = logUploads?.state ?? {};
+    const canFollow = hasQuorum && operations.active === undefined;
+    if (!canFollow) this.#blockedAtMs = clock.now();
     const facts = {
       archive: archive.state,
       startedAtMs: this.#startedAtMs,
+      blockedAtMs: this.#blockedAtMs,
       stored,
-      canFollow: hasQuorum && operations.active === undefined,
+      canFollow,
     };
     return {
       ...describeLog(facts, clock.now()),

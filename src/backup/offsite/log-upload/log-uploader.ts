@@ -45,6 +45,7 @@ export class LogUploader implements LogUploads {
   #current: ChainUpload | undefined;
   /** The chain before a restore or an undo, until the store has its last writes. */
   #former: ChainUpload | undefined;
+  #beganAtMs = 0;
   #uploadedAtMs = -Infinity;
   #problem: LogUploadState['problem'];
 
@@ -62,6 +63,7 @@ export class LogUploader implements LogUploads {
       this.#former =
         this.#current && compareHistories(this.#current.chain, chain) === 'other' ? this.#current : undefined;
       this.#current = new ChainUpload(chain, this.#context.archive);
+      this.#beganAtMs = this.#context.clock.now();
     }
     const upload = this.#current;
     upload.lastIndex = lastIndex;
@@ -74,7 +76,8 @@ export class LogUploader implements LogUploads {
     const upload = this.current;
     const withheld = findStoreWithheld(this.#context) ?? upload?.verdict?.withheld;
     if (withheld !== undefined || upload === undefined) return { withheld };
-    return { ...describe(upload), problem: this.#problem, hasFailedBase: upload.hasFailedBase };
+    const { hasFailedBase } = upload;
+    return { ...describe(upload), beganAtMs: this.#beganAtMs, problem: this.#problem, hasFailedBase };
   }
 
   get inSession(): InSession {

@@ -12,6 +12,8 @@ import { coveredListOf } from './covered-times.ts';
 
 /** Looks may fail this long without a report, as each start and election fails one or two. */
 const PROBLEM_GRACE_MS = 5000;
+/** After a member has begun to serve, the first good look may take this long. */
+const START_GRACE_MS = 15_000;
 /** How long a look, or the snapshot after a gap, may take before the status reports it. */
 const WORK_GRACE_MS = 60_000;
 
@@ -20,6 +22,8 @@ export interface LogFacts {
   readonly archive: ArchiveState;
   /** Whether the member has quorum, and no restore runs. Otherwise, other problems name the cause. */
   readonly canFollow: boolean;
+  /** The last time at which `canFollow` was seen to be false. */
+  readonly blockedAtMs?: number | undefined;
   readonly startedAtMs: number;
   /** The pieces and snapshots of this host. Missing if the disk does not answer. */
   readonly stored:
@@ -51,9 +55,9 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
   };
 }
 
-function whyNotFollowed({ archive, startedAtMs }: LogFacts, nowMs: number): string | undefined {
+function whyNotFollowed({ archive, startedAtMs, blockedAtMs = -Infinity }: LogFacts, nowMs: number): string | undefined {
   const { problem, lookedAtMs = startedAtMs } = archive;
-  if (archive.awaitsEntry === true) return undefined;
+  if (archive.awaitsEntry === true || Math.abs(nowMs - blockedAtMs) < START_GRACE_MS) return undefined;
   const ageMs = nowMs - lookedAtMs;
   if (problem !== undefined) return ageMs > PROBLEM_GRACE_MS ? problem.slice(0, 2048) : undefined;
   return ageMs > WORK_GRACE_MS

@@ -7,6 +7,8 @@ import type { HostVitals } from '../../../formats/status/host-vitals.ts';
 const PATIENCE_MS = 5 * 60_000;
 /** A throttled upload (docs/benchmarks.md). */
 const SLOW_BYTES_PER_MS = 2500;
+/** The first piece after a pause gets this long. That includes a change of the uploader. */
+const RESUME_MS = 60_000;
 
 export interface UpdateFacts {
   /** Since when this host has been about to look at the store, or to upload. */
@@ -22,6 +24,22 @@ export function storeUpdateOf(
   if (sinceMs === undefined) return undefined;
   const hasLasted = Math.abs(nowMs - sinceMs) > PATIENCE_MS + sizeBytes / SLOW_BYTES_PER_MS;
   return hasFailed || hasLasted ? 'overdue' : 'running';
+}
+
+interface ResumeFacts {
+  /** When the uploads of the log began again: after a start, a restore, or a time without quorum. */
+  readonly resumedAtMs: number;
+  /** The last time at which the store is known to have had all writes. */
+  readonly completeAtMs: number | undefined;
+}
+
+/**
+ * Whether the uploads have just begun again, and the store was last complete long before. The cluster can
+ * have been idle or stopped in between, so that time would overstate the loss.
+ */
+export function isResuming({ resumedAtMs, completeAtMs = resumedAtMs }: ResumeFacts, nowMs: number): boolean {
+  const isRecent = (timeMs: number): boolean => Math.abs(nowMs - timeMs) < RESUME_MS;
+  return isRecent(resumedAtMs) && !isRecent(completeAtMs);
 }
 
 type Host = Pick<HostVitals, 'storeUpdate' | 'atRisk'>;

@@ -7,7 +7,7 @@ import { logProblems } from '../../../../../src/health/advice/problems/log-probl
 import { coveredText } from '../../../../../src/health/assessment/protection/covered-text.ts';
 import { mergeCovered } from '../../../../../src/health/assessment/protection/covered-times.ts';
 import { describeLog, type LogFacts } from '../../../../../src/health/assessment/protection/describe-log.ts';
-import { storeUpdateOf } from '../../../../../src/health/assessment/protection/store-update.ts';
+import { isResuming, storeUpdateOf } from '../../../../../src/health/assessment/protection/store-update.ts';
 import { checkProblems } from '../../../../../src/health/doctor/checks/problems.ts';
 
 const ms = (seconds: number): number => Date.parse('2026-12-26T17:00:00Z') + seconds * 1000;
@@ -56,6 +56,8 @@ const proof = (outcome: string, at: number): SnapshotManifest =>
 
 test.each<[string, Partial<LogFacts>, string[]]>([
   ['a log with a base has no problem', {}, []],
+  ['nor has a member that has just begun to serve', { ...failing(0), blockedAtMs: ms(590) }, []],
+  ['unless its log cannot be read then', { ...failing(0), blockedAtMs: ms(580) }, ['log-not-followed']],
   [
     'nor has an agent that has just started',
     { archive: {}, startedAtMs: ms(599), stored: { pieces: [], manifests: [] } },
@@ -143,4 +145,12 @@ test.each([
 ])('a snapshot is advised only if it can work: %s', (notFollowed, commands) => {
   const [problem] = logProblems([{ agent: 'h1', log: { notFollowed } }]);
   expect(problem?.steps.flatMap(({ command }) => command ?? [])).toEqual(commands);
+});
+
+test.each([
+  ['an idle time before a restart or a restore is no loss', 590, 0, true],
+  ['unless the store gets nothing for a minute afterwards', 530, 0, false],
+  ['a recent time is a fair bound', 590, 570, false],
+])('%s', (_, resumedAt, completeAt, expected) => {
+  expect(isResuming({ resumedAtMs: ms(resumedAt), completeAtMs: ms(completeAt) }, ms(600))).toBe(expected);
 });
