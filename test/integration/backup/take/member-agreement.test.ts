@@ -24,11 +24,11 @@ async function hostsOf(
   cluster: EtcdMembers,
   opened: AsyncDisposable[],
   compareHashUpToBytes: number,
-  beforeAnswer: () => Promise<unknown> = () => Promise.resolve(),
+  beforeAnswer: (agent: string) => Promise<unknown> = () => Promise.resolve(),
 ): Promise<[Host, Host, Host]> {
   const hosts = new Map<string, Host>();
   const call = (async (agent, method, params, { signal }) => {
-    await beforeAnswer();
+    await beforeAnswer(agent);
     return await hosts
       .get(agent)
       ?.agreement.handlers[method as 'member.hash']('peer', params as HashScope, signal);
@@ -136,7 +136,10 @@ test.each([
 test('a disagreement ends, and no snapshot inherits it, when the other member has left', async () => {
   await using cluster = await startMembers(3);
   await using opened = disposables();
-  const hosts = await hostsOf(cluster, opened, 1 << 30);
+  // With an answer of h2, a comparison after the start would outvote h3, and leave no tie.
+  const hosts = await hostsOf(cluster, opened, 1 << 30, (agent) =>
+    agent === 'h2' ? Promise.reject(new Error('h2 does not answer')) : Promise.resolve(),
+  );
   const [h1, h2, h3] = hosts;
   await fill(hosts);
   await flipValue(cluster, hosts);
