@@ -63,7 +63,8 @@ export default defineConfig(
   {
     files: ['**/*.ts'],
     extends: [tseslint.configs.strictTypeChecked, tseslint.configs.stylisticTypeChecked],
-    languageOptions: { parserOptions: { projectService: true } },
+    // One program for all files. The project service updates its program for each file that it opens.
+    languageOptions: { parserOptions: { project: ['tsconfig.json', 'src/agent/page/tsconfig.json'] } },
     rules: {
       '@typescript-eslint/no-floating-promises': ['error', { ignoreVoid: false }],
       '@typescript-eslint/switch-exhaustiveness-check': 'error',
@@ -75,6 +76,8 @@ export default defineConfig(
         'error',
         { ignoreRestSiblings: true, ignoreUsingDeclarations: true },
       ],
+      // The compiler allows no enum, and this rule is one of the slowest.
+      '@typescript-eslint/no-unsafe-enum-assignment': 'off',
       // A number in a message is what it looks like.
       '@typescript-eslint/restrict-template-expressions': ['error', { allowNumber: true }],
       // `throw` ends the flow either way, and `return await` keeps the caller in the stack trace.
