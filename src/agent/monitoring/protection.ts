@@ -82,7 +82,9 @@ export class Protection {
       { ...found, areUploadsFailing: this.#areUploadsFailing() },
       this.#parts.clock.now(),
     );
-    const log = this.#describe(stored, isServed(reading, ofVoter));
+    const canFollow = isServed(reading, ofVoter) && this.#parts.operations.active === undefined;
+    if (!canFollow) this.#blockedAtMs = this.#parts.clock.now();
+    const log = this.#describe(stored, canFollow);
     return {
       backups,
       storeUpdate: await this.#storeUpdate(reading),
@@ -127,7 +129,8 @@ export class Protection {
     const { offsite } = this.#parts;
     const found = offsite?.context.findings.current;
     if (offsite === undefined || found?.isReadOnly === true) return false;
-    if (serves(reading) && this.#uploadsLog()) return this.#storedLog() === undefined || this.#resumesUploads();
+    if (serves(reading) && this.#uploadsLog())
+      return this.#storedLog() === undefined || this.#resumesUploads();
     if (offsite.state.newest !== undefined) return false;
     return found === undefined || (await this.#hasSnapshot());
   }
@@ -228,12 +231,10 @@ export class Protection {
     );
   }
 
-  #describe(stored: LogFacts['stored'], hasQuorum: boolean): LogStatus | undefined {
-    const { archive, clock, logUploads, operations } = this.#parts;
+  #describe(stored: LogFacts['stored'], canFollow: boolean): LogStatus | undefined {
+    const { archive, clock, logUploads } = this.#parts;
     if (archive === undefined) return undefined;
     const { hasBase, uploader, problem, withheld } = logUploads?.state ?? {};
-    const canFollow = hasQuorum && operations.active === undefined;
-    if (!canFollow) this.#blockedAtMs = clock.now();
     const facts = {
       archive: archive.state,
       startedAtMs: this.#startedAtMs,

@@ -55,7 +55,10 @@ export function describeLog(facts: LogFacts, nowMs: number): LogStatus {
   };
 }
 
-function whyNotFollowed({ archive, startedAtMs, blockedAtMs = -Infinity }: LogFacts, nowMs: number): string | undefined {
+function whyNotFollowed(
+  { archive, startedAtMs, blockedAtMs = -Infinity }: LogFacts,
+  nowMs: number,
+): string | undefined {
   const { problem, lookedAtMs = startedAtMs } = archive;
   if (archive.awaitsEntry === true || Math.abs(nowMs - blockedAtMs) < START_GRACE_MS) return undefined;
   const ageMs = nowMs - lookedAtMs;
