@@ -74,22 +74,25 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     await expectEqual(writers, onHost(host), { revision: await writers.write() });
   });
 
-  test(`reaches the bucket without a gap after that was away for ${BUCKET_AWAY_SECONDS} s, which the status shows`, async () => {
-    const { run, bucket, inBucket, writers } = await begin();
-    bucket.isAway = true;
-    const timeMs = Date.now() + BUCKET_AWAY_SECONDS * 500;
-    try {
-      await writers.during(() => sleep(BUCKET_AWAY_SECONDS * 1000), 'slow');
-      const atRisk = async () => (await run.site.lab.ask(run.site.lab.host(0), 'status', {})).atRisk;
-      // The check of the store can fail before an upload does.
-      await until('a figure', async () => (await atRisk())?.what !== 'unknown');
-      expect((await atRisk())?.seconds).toBeGreaterThanOrEqual(BUCKET_AWAY_SECONDS - 1);
-    } finally {
-      bucket.isAway = false;
-    }
-    await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
-    await expectEqual(writers, inBucket, { timeMs });
-  });
+  variant(
+    `reaches the bucket without a gap after that was away for ${BUCKET_AWAY_SECONDS} s, which the status shows`,
+    async () => {
+      const { run, bucket, inBucket, writers } = await begin();
+      bucket.isAway = true;
+      const timeMs = Date.now() + BUCKET_AWAY_SECONDS * 500;
+      try {
+        await writers.during(() => sleep(BUCKET_AWAY_SECONDS * 1000), 'slow');
+        const atRisk = async () => (await run.site.lab.ask(run.site.lab.host(0), 'status', {})).atRisk;
+        // The check of the store can fail before an upload does.
+        await until('a figure', async () => (await atRisk())?.what !== 'unknown');
+        expect((await atRisk())?.seconds).toBeGreaterThanOrEqual(BUCKET_AWAY_SECONDS - 1);
+      } finally {
+        bucket.isAway = false;
+      }
+      await expectEqualSoon(writers, inBucket, { revision: await writers.write() });
+      await expectEqual(writers, inBucket, { timeMs });
+    },
+  );
 
   test('is refused after a changed byte or a missing piece, unless the other place has the entries', async () => {
     const { run, bucket, inBucket, onHost, writers } = await begin();
@@ -134,7 +137,7 @@ describe.skipIf(noServer !== undefined)(`the log of one member${REASON}`, () => 
     }
   });
 
-  test('begins anew after a restore, and continues the old one after the undo', async () => {
+  variant('begins anew after a restore, and continues the old one after the undo', async () => {
     const scene = await begin();
     const { run, inBucket, onHost } = scene;
     const host = run.site.lab.host(0);

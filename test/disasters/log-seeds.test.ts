@@ -1,5 +1,5 @@
 import { test } from 'vitest';
-import { RUNS_ALL } from '../support/all-cases.ts';
+import { RUNS_ALL, withVariants } from '../support/all-cases.ts';
 import { LIFEBOAT } from '../support/lab-cluster.ts';
 import { whyNoS3Server } from '../support/stores/s3-server.ts';
 import { logScenarioOf } from './generate.ts';
@@ -24,9 +24,11 @@ test('random revisions and times have the recorded keys, leases and users, and n
   await expectNoViolation(logScenarioOf(2, 'any-point'));
 });
 
-test.each([
-  [1, 'a removed piece, which the agent uploads again'],
-  [2, 'a cut piece'],
-])('doctor and kit check state no less than is lost: seed %i, %s', async (seed) => {
+test.each(
+  withVariants<[number, string]>(
+    [[1, 'a removed piece, which the agent uploads again']],
+    [[2, 'a cut piece']],
+  ),
+)('doctor and kit check state no less than is lost: seed %i, %s', async (seed) => {
   await expectNoViolation(logScenarioOf(seed, 'damage'));
 });

@@ -8,7 +8,7 @@ import { expectNoFailure, play } from './play.ts';
 /** An old cluster returns to its ended history, whose log no longer has the end of the pieces. */
 const OLD_RETURN_SEED = 20;
 /** Each round of seeds has every choice. */
-const SEEDS = Array.from({ length: RUNS_ALL ? 2 * SEEDS_OF_ROUND : 2 }, (_, index) => index + 1);
+const SEEDS = Array.from({ length: RUNS_ALL ? 2 * SEEDS_OF_ROUND : 1 }, (_, index) => index + 1);
 
 for (const seed of [...SEEDS, OLD_RETURN_SEED]) {
   const scenario = logScenarioOf(seed, 'surprises');

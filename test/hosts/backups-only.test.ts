@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { etcdDirectory } from '../kubernetes/kubernetes-lab.ts';
+import { variant } from '../support/all-cases.ts';
 import { advisedCommand, expectGreen, reportOnFailure } from './containers/container-lab.ts';
 import {
   contentsOf,
@@ -113,7 +114,7 @@ describe.skipIf(reason !== undefined)(`agents that only make backups${inBrackets
     expect(await etcdctl(first, 'get', 'later', '--print-value-only')).toBe('yes');
   });
 
-  test('keep their backups when they get control of etcd', async () => {
+  variant('keep their backups when they get control of etcd', async () => {
     reportOnFailure(scene.hosts, operator);
     const [first] = scene.hosts;
     const [wanted, { revision = 0 }] = [await contentsOf(first), (await statusOf(first)).etcd];

@@ -1,7 +1,7 @@
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { RUNS_ALL, variant, withVariants } from '../support/all-cases.ts';
+import { variant, withVariants } from '../support/all-cases.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { problemsIn } from './doctor-problems.ts';
 import { contentsOf, etcdctl, onAll, openHostScene, setUpEtcd, type HostScene } from './host-scene.ts';
@@ -31,8 +31,8 @@ describe.skipIf(reason !== undefined)(`an operator with the page${inBrackets(rea
     await scene[Symbol.asyncDispose]();
   });
 
-  // The stories of the runbook also set up agents for Debian's directory.
-  test.each(RUNS_ALL ? [DATA_DIR, '/data/etcd'] : ['/data/etcd'])(
+  // The stories of the runbook also set up agents.
+  test.each(withVariants<string>([], [DATA_DIR, '/data/etcd']))(
     'has a verified snapshot of each member after three commands per host, with data in %s',
     async (dataDir) => {
       await newHosts();

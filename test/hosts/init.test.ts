@@ -81,7 +81,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     },
   );
 
-  test('gives a new host the settings and the known keys of a lost one', async () => {
+  variant('gives a new host the settings and the known keys of a lost one', async () => {
     await host.run('systemctl', 'enable', '--now', 'etcd');
     await init('--yes', '--name', 'first');
     for (const options of [['--name=second'], ['--ca=a', '--cert=b', '--key=c']]) {
@@ -140,7 +140,7 @@ describe.skipIf(reason !== undefined)(`lifeboat init${inBrackets(reason)}`, () =
     await expectGreen();
   });
 
-  test('makes keys of the operator readable for the agent', async () => {
+  variant('makes keys of the operator readable for the agent', async () => {
     await host.shell(`
       systemctl enable --now etcd
       mkdir -m 700 /etc/etcd-lifeboat/pki

@@ -96,7 +96,7 @@ describe.skipIf(reason !== undefined)(`etcd as installers leave it${inBrackets(r
     for (const host of members) await expectMember(host);
   });
 
-  test('each member rejoins', async () => {
+  variant('each member rejoins', async () => {
     for (const host of members) await expectRejoins(host);
   });
 

@@ -162,16 +162,19 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     },
   );
 
-  test('agents that are killed after the decision are started again, and the restore ends whole', async () => {
-    const [host1, host2] = scene.hosts;
-    const { plan, before } = await planBackInTime(scene);
-    await host2.run('touch', START_WAITS);
-    runUnwatched(host1, plan);
-    await untilUnit(host2, 'etcd', 'SubState', 'start-pre');
-    await Promise.all([killAgent(host1), killAgent(host2)]);
-    await host2.run('rm', START_WAITS);
-    await expectEnded(scene, plan, { finished: before });
-  });
+  variant(
+    'agents that are killed after the decision are started again, and the restore ends whole',
+    async () => {
+      const [host1, host2] = scene.hosts;
+      const { plan, before } = await planBackInTime(scene);
+      await host2.run('touch', START_WAITS);
+      runUnwatched(host1, plan);
+      await untilUnit(host2, 'etcd', 'SubState', 'start-pre');
+      await Promise.all([killAgent(host1), killAgent(host2)]);
+      await host2.run('rm', START_WAITS);
+      await expectEnded(scene, plan, { finished: before });
+    },
+  );
 
   variant(
     'a host that boots while the hold is in force does not start etcd before the agent says so',
@@ -190,7 +193,7 @@ describe.skipIf(reason !== undefined)(`three hosts with systemd${inBrackets(reas
     },
   );
 
-  test('an upgrade of the package restarts the agent and not etcd', async () => {
+  variant('an upgrade of the package restarts the agent and not etcd', async () => {
     const pids = await onAll(scene, (host) => mainPids(host));
     await installAgents(scene, packages[1]);
     await expectClusterComplete(scene);

@@ -94,23 +94,26 @@ describe.skipIf(reason !== undefined)(
       expect(await etcdctl(member, 'get', 'key', '--print-value-only')).toBe('saved');
     });
 
-    test('after a restore its start fails, and says why, where its data is gone; a reboot does not found a cluster', async () => {
-      await expectGoesBack(member);
-      const log = `${member.dataDir}/member/wal`;
-      await host.shell(`systemctl stop etcd; mv ${log} ${log}.away; mkdir ${log}`);
-      const start = await host.try('systemctl', 'start', 'etcd');
-      expect(start).toMatchObject({
-        exitCode: 1,
-        stderr: expect.stringContaining('Assertion failed on job for etcd.service') as unknown,
-      });
-      const { stdout } = await host.try('systemctl', 'status', 'etcd');
-      expect(stdout).toMatch(/50-lifeboat-hold\.conf[^]*start assertion failed/);
-      await host.reboot();
-      expect(await host.unit('etcd', 'ActiveState')).toBe('inactive');
-      expect(await host.run('ls', log)).toBe('');
-      await host.shell(`rmdir ${log}; mv ${log}.away ${log}; systemctl start etcd`);
-      expect(await etcdctl(member, 'get', 'key', '--print-value-only')).toBe('saved');
-    });
+    variant(
+      'after a restore its start fails, and says why, where its data is gone; a reboot does not found a cluster',
+      async () => {
+        await expectGoesBack(member);
+        const log = `${member.dataDir}/member/wal`;
+        await host.shell(`systemctl stop etcd; mv ${log} ${log}.away; mkdir ${log}`);
+        const start = await host.try('systemctl', 'start', 'etcd');
+        expect(start).toMatchObject({
+          exitCode: 1,
+          stderr: expect.stringContaining('Assertion failed on job for etcd.service') as unknown,
+        });
+        const { stdout } = await host.try('systemctl', 'status', 'etcd');
+        expect(stdout).toMatch(/50-lifeboat-hold\.conf[^]*start assertion failed/);
+        await host.reboot();
+        expect(await host.unit('etcd', 'ActiveState')).toBe('inactive');
+        expect(await host.run('ls', log)).toBe('');
+        await host.shell(`rmdir ${log}; mv ${log}.away ${log}; systemctl start etcd`);
+        expect(await etcdctl(member, 'get', 'key', '--print-value-only')).toBe('saved');
+      },
+    );
 
     test('without its data it does not start at boot, also if the agent lost its state; with its data it starts without the agent', async () => {
       const state = '/var/lib/etcd-lifeboat';
@@ -144,7 +147,7 @@ describe.skipIf(reason !== undefined)(
       expect(await host.unit('etcd', 'ConditionResult')).toBe('no');
     });
 
-    test('an etcd that systemd gave up after too many starts is restored all the same', async () => {
+    variant('an etcd that systemd gave up after too many starts is restored all the same', async () => {
       await host.write(DROP_IN, '[Unit]\nStartLimitBurst=3\nStartLimitIntervalSec=1h\n');
       await host.run('systemctl', 'daemon-reload');
       await host.run('lifeboat', 'snapshot', 'save');
@@ -191,21 +194,24 @@ describe.skipIf(reason !== undefined)(
       expect(decided.hosts).toMatchObject([{ found: 'restarting' }]);
     });
 
-    test('of two etcds on a host each has an agent, and one is restored while the other serves', async () => {
-      await host.write('/etc/systemd/system/etcd@.service', TEMPLATE);
-      const [one, two] = [instanceOn(host, 'one', 12379), instanceOn(host, 'two', 22379)];
-      for (const instance of [one, two]) await setUp(instance);
-      const before = await host.unit('etcd@two', 'MainPID');
-      await expectGoesBack(one);
-      expect(await host.unit('etcd@two', 'MainPID')).toBe(before);
+    variant(
+      'of two etcds on a host each has an agent, and one is restored while the other serves',
+      async () => {
+        await host.write('/etc/systemd/system/etcd@.service', TEMPLATE);
+        const [one, two] = [instanceOn(host, 'one', 12379), instanceOn(host, 'two', 22379)];
+        for (const instance of [one, two]) await setUp(instance);
+        const before = await host.unit('etcd@two', 'MainPID');
+        await expectGoesBack(one);
+        expect(await host.unit('etcd@two', 'MainPID')).toBe(before);
 
-      await etcdctl(two, 'put', 'only', 'in two');
-      expect(await etcdctl(one, 'get', 'only')).toBe('');
-      await host.shell(`systemctl stop etcd@one; echo '{}' > /var/lib/etcd-lifeboat-one/hold`);
-      await host.run('systemctl', 'restart', 'etcd@one', 'etcd@two');
-      expect(await host.unit('etcd@one', 'ActiveState')).toBe('inactive');
-      expect(await host.unit('etcd@two', 'ActiveState')).toBe('active');
-    });
+        await etcdctl(two, 'put', 'only', 'in two');
+        expect(await etcdctl(one, 'get', 'only')).toBe('');
+        await host.shell(`systemctl stop etcd@one; echo '{}' > /var/lib/etcd-lifeboat-one/hold`);
+        await host.run('systemctl', 'restart', 'etcd@one', 'etcd@two');
+        expect(await host.unit('etcd@one', 'ActiveState')).toBe('inactive');
+        expect(await host.unit('etcd@two', 'ActiveState')).toBe('active');
+      },
+    );
   },
 );
 

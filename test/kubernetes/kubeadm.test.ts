@@ -105,12 +105,15 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     await expectShopWorks(site.nodes[1], objects);
   });
 
-  test('the first node founds no cluster if it loses its data after a restore, and it can rejoin', async () => {
-    await site.once(setUp);
-    await site.once(restoreLostQuorum);
-    await rejoinFirstNode(site);
-    await expectGreen(site);
-  });
+  variant(
+    'the first node founds no cluster if it loses its data after a restore, and it can rejoin',
+    async () => {
+      await site.once(setUp);
+      await site.once(restoreLostQuorum);
+      await rejoinFirstNode(site);
+      await expectGreen(site);
+    },
+  );
 
   test('static pods fulfil the contract of a supervisor', async () => {
     const script = `
@@ -121,7 +124,7 @@ describe.skipIf(reason !== undefined)(`an operator types docs/kubernetes.md${inB
     expect(await site.nodes[2].shell(script)).toMatch(/Tests +\d+ passed/);
   });
 
-  test('the objects of the namespace are still there a minute later', async () => {
+  variant('the objects of the namespace are still there a minute later', async () => {
     await site.once(setUp);
     const { objects, restoredAtMs } = await site.once(restoreDeletedShop);
     // The tests before this one use most of the minute, or all.

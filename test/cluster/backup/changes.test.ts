@@ -137,7 +137,7 @@ test('without the log, snapshots and the member have the writes, and compacted o
   ]);
 });
 
-test('all writes of a busy member are listed once, and a closed pipe ends the list', async () => {
+variant('all writes of a busy member are listed once, and a closed pipe ends the list', async () => {
   await using scene = await openHealthyScene({ hosts: 1 });
   using etcd = clientOf(scene);
   const host = scene.lab.host(0);

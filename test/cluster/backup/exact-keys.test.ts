@@ -6,7 +6,7 @@ import { connectEtcd } from '../../../src/etcd/client/client.ts';
 import type { Operation } from '../../../src/etcd/client/grpc-calls/transaction.ts';
 import { peakRssMib } from '../../../tools/bench/process-memory.ts';
 import { SeededRandom } from '../../simulation/seeded-random.ts';
-import { RUNS_ALL } from '../../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../../support/all-cases.ts';
 import { LIFEBOAT } from '../../support/lab-cluster.ts';
 import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';
 import { openHealthyScene, plan, putKeys, save } from '../restore-scene.ts';
@@ -164,42 +164,45 @@ test.for(SIZES.map((keyCount, index) => ({ seed: index + 1, keyCount })))(
   },
 );
 
-test('all commands read a point from one replay, and leases and Kubernetes are treated apart', async () => {
-  await using keys = await openKeys();
-  const { scene, host, etcd, start } = keys;
-  const { id: lease } = await etcd.grantLease(600, signal);
-  await etcd.put({ key: '/p/leader', value: 'a', lease }, signal);
-  const { revision } = await etcd.put({ key: '/p/rule', value: 'good' }, signal);
-  await etcd.revokeLease(lease, signal);
-  for (const key of ['/p/rule', '/p/new', '/registry/pods/shop/web'])
-    await etcd.put({ key, value: 'bad' }, signal);
-  await etcd.compact({ revision: revision + 4 }, signal);
-  const at = (words: string) => start(`lifeboat snapshot ${words} --revision ${revision}`);
+variant(
+  'all commands read a point from one replay, and leases and Kubernetes are treated apart',
+  async () => {
+    await using keys = await openKeys();
+    const { scene, host, etcd, start } = keys;
+    const { id: lease } = await etcd.grantLease(600, signal);
+    await etcd.put({ key: '/p/leader', value: 'a', lease }, signal);
+    const { revision } = await etcd.put({ key: '/p/rule', value: 'good' }, signal);
+    await etcd.revokeLease(lease, signal);
+    for (const key of ['/p/rule', '/p/new', '/registry/pods/shop/web'])
+      await etcd.put({ key, value: 'bad' }, signal);
+    await etcd.compact({ revision: revision + 4 }, signal);
+    const at = (words: string) => start(`lifeboat snapshot ${words} --revision ${revision}`);
 
-  const first = await at('get /p/rule');
-  expect([first.stdout, first.stderr.includes('copying')]).toEqual(['good', true]);
-  const second = await at('keys --prefix /p/');
-  expect([second.stdout, second.stderr.includes('copying')]).toEqual(['/p/leader\n/p/rule', false]);
-  expect((await at('inspect')).stdout).toMatch(new RegExp(`revision +${revision},`));
-  expect((await at(`export ${join(host.directory, 'point.db')}`)).stdout).toContain(`-r${revision}-`);
-  const diff = await at('diff --prefix /p/');
-  expect(diff.stdout).toMatch(/1 added, 1 removed, 1 changed.*running cluster/);
-  const [undo = ''] = /snapshot restore-keys .* --exact$/m.exec(diff.stderr) ?? [];
-  expect((await start(`lifeboat ${undo} --dry-run`)).stdout).toMatch(/overwrite +1 .*\n +delete +1 /);
-  expect((await at(`diff --revision ${revision - 1}`)).stdout).toContain('1 added, 0 removed, 0 changed');
+    const first = await at('get /p/rule');
+    expect([first.stdout, first.stderr.includes('copying')]).toEqual(['good', true]);
+    const second = await at('keys --prefix /p/');
+    expect([second.stdout, second.stderr.includes('copying')]).toEqual(['/p/leader\n/p/rule', false]);
+    expect((await at('inspect')).stdout).toMatch(new RegExp(`revision +${revision},`));
+    expect((await at(`export ${join(host.directory, 'point.db')}`)).stdout).toContain(`-r${revision}-`);
+    const diff = await at('diff --prefix /p/');
+    expect(diff.stdout).toMatch(/1 added, 1 removed, 1 changed.*running cluster/);
+    const [undo = ''] = /snapshot restore-keys .* --exact$/m.exec(diff.stderr) ?? [];
+    expect((await start(`lifeboat ${undo} --dry-run`)).stdout).toMatch(/overwrite +1 .*\n +delete +1 /);
+    expect((await at(`diff --revision ${revision - 1}`)).stdout).toContain('1 added, 0 removed, 0 changed');
 
-  expect((await start('lifeboat changes')).stdout).toMatch(/lease +ended, with \/p\/leader/);
-  const { measured } = await plan(scene, host, '--discard-current', '--revision', `${revision}`);
-  expect(measured.warnings.join()).toContain('1 key whose lease has ended: /p/leader');
+    expect((await start('lifeboat changes')).stdout).toMatch(/lease +ended, with \/p\/leader/);
+    const { measured } = await plan(scene, host, '--discard-current', '--revision', `${revision}`);
+    expect(measured.warnings.join()).toContain('1 key whose lease has ended: /p/leader');
 
-  expect((await at('restore-keys --prefix /typo/ --exact --dry-run')).stderr).toContain('KEY_UNKNOWN');
-  expect((await at('restore-keys --prefix / --exact --yes')).stderr).toContain('finalizers');
-  expect((await at('restore-keys --prefix /p/ --overwrite --yes')).stdout).toContain('Not deleted: 1 key');
-  expect((await at('restore-keys --prefix /p/leader --exact --yes')).stdout).toMatch(
-    /Not touched: 1 key with a lease\.$/,
-  );
-  await scene.lab.stopAgent(host, 'SIGKILL');
-  const alone = await at(`restore-keys ${join(host.directory, 'point.db')} --prefix /p/ --exact --yes`);
-  expect(alone.stderr).toContain('cannot keep the present state');
-  expect((await keys.stateOf()).has('/p/new')).toBe(true);
-});
+    expect((await at('restore-keys --prefix /typo/ --exact --dry-run')).stderr).toContain('KEY_UNKNOWN');
+    expect((await at('restore-keys --prefix / --exact --yes')).stderr).toContain('finalizers');
+    expect((await at('restore-keys --prefix /p/ --overwrite --yes')).stdout).toContain('Not deleted: 1 key');
+    expect((await at('restore-keys --prefix /p/leader --exact --yes')).stdout).toMatch(
+      /Not touched: 1 key with a lease\.$/,
+    );
+    await scene.lab.stopAgent(host, 'SIGKILL');
+    const alone = await at(`restore-keys ${join(host.directory, 'point.db')} --prefix /p/ --exact --yes`);
+    expect(alone.stderr).toContain('cannot keep the present state');
+    expect((await keys.stateOf()).has('/p/new')).toBe(true);
+  },
+);

@@ -5,6 +5,7 @@ import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import type { RestorePlan } from '../../../src/formats/recovery/plan.ts';
 import type { SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
+import { variant } from '../../support/all-cases.ts';
 import { LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
 import {
   contentsOf,
@@ -87,7 +88,7 @@ test('a copied data directory has the writes that only its log has, and its db a
   });
 });
 
-test('the file of another cluster is named, stored once, and removed after its plans', async () => {
+variant('the file of another cluster is named, stored once, and removed after its plans', async () => {
   const shiftedClock = join(import.meta.dirname, '..', '..', 'support', 'host', 'shifted-clock.mjs');
   await using other = await openHealthyScene({ hosts: 1 });
   await putKeys(other.lab.host(0), 1, 'wiki-');

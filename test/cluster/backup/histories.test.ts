@@ -89,21 +89,24 @@ test('disks that are put back end the history on all hosts, and one command acce
   expect((await fetchPoint(scene, h2, { by: 'now', history })).manifest.keyCount).toBe(902);
 });
 
-test('after --force-new-cluster on a member that was behind, the pieces of its peers are another history', async () => {
-  await using scene = await openHealthyScene({
-    hosts: 3,
-    overrides: () => ({ snapshots: { log: {}, copies: 0 } }),
-  });
-  const [h1, h2] = threeOf(scene);
-  const lost = await forceLaggingMember(scene);
+variant(
+  'after --force-new-cluster on a member that was behind, the pieces of its peers are another history',
+  async () => {
+    await using scene = await openHealthyScene({
+      hosts: 3,
+      overrides: () => ({ snapshots: { log: {}, copies: 0 } }),
+    });
+    const [h1, h2] = threeOf(scene);
+    const lost = await forceLaggingMember(scene);
 
-  await expect.poll(() => endedOn(scene, h1), PATIENT).toBeDefined();
-  const held = await contentsOf(scene, h1);
-  for (const host of [h1, h2])
-    expect((await fetchPoint(scene, host, { by: 'now' })).manifest.keyCount).toBe(held.length);
-  const history = historyIdOf(lost);
-  expect((await fetchPoint(scene, h1, { by: 'now', history })).manifest.keyCount).toBe(lost.keyCount);
-});
+    await expect.poll(() => endedOn(scene, h1), PATIENT).toBeDefined();
+    const held = await contentsOf(scene, h1);
+    for (const host of [h1, h2])
+      expect((await fetchPoint(scene, host, { by: 'now' })).manifest.keyCount).toBe(held.length);
+    const history = historyIdOf(lost);
+    expect((await fetchPoint(scene, h1, { by: 'now', history })).manifest.keyCount).toBe(lost.keyCount);
+  },
+);
 
 variant(
   'without the log, a cluster that was founded again stays a problem beyond the old revision',

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { callAgent } from '../../../src/cli/control-client.ts';
 import type { ControlResult } from '../../../src/formats/methods/control.ts';
-import { RUNS_ALL } from '../../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../../support/all-cases.ts';
 import { fill, makeRoom, mountSmallDisk } from '../../support/host/small-disk.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { startS3Server, whyNoS3Server, type S3Server } from '../../support/stores/s3-server.ts';
@@ -139,7 +139,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     await expect.poll(() => readdir(incomingDirectory()), PATIENT).toHaveLength(isPublished ? 2 : 0);
   });
 
-  test('an upload that cannot continue leaves nothing after a day', async () => {
+  variant('an upload that cannot continue leaves nothing after a day', async () => {
     await removeCopies();
     await killAt({ response: /^PUT \S+partNumber=2/ });
     expect(await readdir(incomingDirectory())).toHaveLength(2);
@@ -197,7 +197,7 @@ describe.skipIf(skipped !== undefined)(`copies in a bucket ${skipped ?? ''}`, ()
     return phases;
   };
 
-  test('an upload is throttled while clients write, unless it must run at full speed', async () => {
+  variant('an upload is throttled while clients write, unless it must run at full speed', async () => {
     expect(await phasesOfPush(false)).toContain(THROTTLED);
     const phases = await phasesOfPush(true);
     expect(phases).toContain('uploading');

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { REVISION_STEP } from '../../../src/formats/cluster/revision-step.ts';
 import type { ControlResult } from '../../../src/formats/methods/control.ts';
+import { variant } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { killProcessesNaming, type LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
@@ -95,7 +96,7 @@ test('the plain restore has the writes that only the log of a member on another 
   expect(fetched.manifest).toMatchObject({ revision: early.revision, clusterId: saved.clusterId });
 });
 
-test('a gap on the host is refused with both ends, and the store alone has every point', async () => {
+variant('a gap on the host is refused with both ends, and the store alone has every point', async () => {
   await using store = await temporaryDirectory(MOUNTED);
   await using keys = await temporaryDirectory();
   const { caFile, certs } = await makeCertificates(keys.path, ['h1']);
@@ -187,7 +188,7 @@ test('a gap on the host is refused with both ends, and the store alone has every
   expect((await lab.json<Fetched>(host, ...advised)).point.warnings.join()).toContain('was not read');
 });
 
-test('with the log, a later snapshot is cut only for keys, or by the command in the refusal', async () => {
+variant('with the log, a later snapshot is cut only for keys, or by the command in the refusal', async () => {
   await using store = await temporaryDirectory(MOUNTED);
   await using keys = await temporaryDirectory();
   const { caFile, certs } = await makeCertificates(keys.path, ['h1']);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { TestRestoreResult } from '../../../src/formats/snapshot/snapshot-results.ts';
 import { randomFrom, writeAtRandom } from '../../integration/etcd/data-directory/random-writes.ts';
+import { variant } from '../../support/all-cases.ts';
 import { etcdBinary } from '../../support/etcd/etcd-binaries.ts';
 import { makeUnbootable } from '../../support/etcd/unbootable.ts';
 import { processesNaming, type LabHost } from '../../support/lab-cluster.ts';
@@ -101,79 +102,85 @@ test('a test restore that etcd panics in aborts the restore with the words of et
   expect(next.decided.testRestore).toEqual({ action: 'skip', because: 'booted' });
 });
 
-test('what an agent that was killed in a test restore left behind is ended and removed when it starts again', async () => {
-  await using scene = await openHealthyScene({
-    hosts: 1,
-    configure: (config, host) => ({
-      ...config,
-      etcd: { ...config['etcd'], binary: join(host.directory, 'etcd-of-test restores') },
-    }),
-  });
-  const host = scene.lab.host(0);
-  await writeEtcdThatWaitsInTestRestores(host);
-  await save(scene, host);
-  const testRestoring = scene.lab.cli(host, 'snapshot', 'test-restore');
-  await expect.poll(() => existsSync(join(host.directory, 'never-written')), PATIENT).toBe(true);
-  expect(await testRestoresOf(host)).toHaveLength(1);
-  expect((await scene.lab.cli(host, 'status')).stdout).toMatch(/running +yes/);
-  const pid = await scene.lab.etcdPid(host);
-  await scene.lab.stopAgent(host, 'SIGKILL');
-  expect((await testRestoring).exitCode).toBe(6);
-  expect(await testRestoresOf(host)).toHaveLength(1);
-
-  await scene.lab.startAgent(host);
-
-  expect(await testRestoresOf(host)).toEqual([]);
-  expect(await readdir(join(host.directory, 'state', 'snapshots'))).not.toContain('temporary-etcd');
-  expect(await scene.lab.etcdPid(host)).toBe(pid);
-});
-
-test('an untested etcd is refused before the stop, and with permission it runs a test restore first', async () => {
-  await using scene = await openHealthyScene({
-    hosts: 1,
-    configure: (config, { directory }) => ({
-      ...config,
-      etcd: { ...config['etcd'], binary: join(directory, 'installed') },
-    }),
-  });
-  const host = scene.lab.host(0);
-  const [program, started] = [join(host.directory, 'installed'), join(host.directory, 'started')];
-  const install = (...lines: string[]) =>
-    writeFile(program, ['#!/bin/sh', ...lines, `exec ${etcdBinary('etcd')} "$@"\n`].join('\n'), {
-      mode: 0o755,
+variant(
+  'what an agent that was killed in a test restore left behind is ended and removed when it starts again',
+  async () => {
+    await using scene = await openHealthyScene({
+      hosts: 1,
+      configure: (config, host) => ({
+        ...config,
+        etcd: { ...config['etcd'], binary: join(host.directory, 'etcd-of-test restores') },
+      }),
     });
-  await install();
-  await putKeys(host, 10);
-  const { id } = await save(scene, host);
-  await scene.lab.json(host, 'snapshot', 'test-restore', id);
-  const stored = join(host.directory, 'state', 'snapshots', id, 'snapshot.db');
-  const [bytes, pids] = [await readFile(stored), await etcdPids(scene)];
-  const beforeUpgrade = await plan(scene, host, '--discard-current');
+    const host = scene.lab.host(0);
+    await writeEtcdThatWaitsInTestRestores(host);
+    await save(scene, host);
+    const testRestoring = scene.lab.cli(host, 'snapshot', 'test-restore');
+    await expect.poll(() => existsSync(join(host.directory, 'never-written')), PATIENT).toBe(true);
+    expect(await testRestoresOf(host)).toHaveLength(1);
+    expect((await scene.lab.cli(host, 'status')).stdout).toMatch(/running +yes/);
+    const pid = await scene.lab.etcdPid(host);
+    await scene.lab.stopAgent(host, 'SIGKILL');
+    expect((await testRestoring).exitCode).toBe(6);
+    expect(await testRestoresOf(host)).toHaveLength(1);
 
-  const upgraded = '[ "$1" = --version ] && exec echo "etcd Version: 3.99.0"';
-  // This etcd starts only on an empty data directory.
-  await install(upgraded, 'for flag; do [ -e "${flag#--data-dir=}/member" ] && exit 1; done');
-  const { view } = await run(scene, host, beforeUpgrade);
-  expect(view).toMatchObject({ phase: 'aborted', failure: { code: 'GUARD_CHANGED' } });
-  expect(await etcdPids(scene)).toEqual(pids);
-  expect(await refused(scene, host, 'restore', 'plan', '--discard-current')).toMatchObject({
-    code: 'GUARD_UNTESTED_ETCD',
-  });
+    await scene.lab.startAgent(host);
 
-  const flags = ['--discard-current', '--allow-untested-etcd'];
-  const { view: unable } = await run(scene, host, await plan(scene, host, ...flags));
-  expect(unable).toMatchObject({ phase: 'aborted', failure: { code: 'TEST_RESTORE_UNAVAILABLE' } });
-  expect(unable.failure?.message).toContain('may need another data format');
-  expect(await etcdPids(scene)).toEqual(pids);
+    expect(await testRestoresOf(host)).toEqual([]);
+    expect(await readdir(join(host.directory, 'state', 'snapshots'))).not.toContain('temporary-etcd');
+    expect(await scene.lab.etcdPid(host)).toBe(pid);
+  },
+);
 
-  await install(upgraded, `touch ${started}`);
-  const allowed = await plan(scene, host, ...flags);
-  expect(allowed.decided.snapshot.grade).toBe('booted');
-  expect(existsSync(started)).toBe(false);
-  expect((await run(scene, host, allowed)).view.phase).toBe('finished');
-  expect(existsSync(started)).toBe(true);
-  expect((await readFile(stored)).equals(bytes)).toBe(true);
-});
+variant(
+  'an untested etcd is refused before the stop, and with permission it runs a test restore first',
+  async () => {
+    await using scene = await openHealthyScene({
+      hosts: 1,
+      configure: (config, { directory }) => ({
+        ...config,
+        etcd: { ...config['etcd'], binary: join(directory, 'installed') },
+      }),
+    });
+    const host = scene.lab.host(0);
+    const [program, started] = [join(host.directory, 'installed'), join(host.directory, 'started')];
+    const install = (...lines: string[]) =>
+      writeFile(program, ['#!/bin/sh', ...lines, `exec ${etcdBinary('etcd')} "$@"\n`].join('\n'), {
+        mode: 0o755,
+      });
+    await install();
+    await putKeys(host, 10);
+    const { id } = await save(scene, host);
+    await scene.lab.json(host, 'snapshot', 'test-restore', id);
+    const stored = join(host.directory, 'state', 'snapshots', id, 'snapshot.db');
+    const [bytes, pids] = [await readFile(stored), await etcdPids(scene)];
+    const beforeUpgrade = await plan(scene, host, '--discard-current');
+
+    const upgraded = '[ "$1" = --version ] && exec echo "etcd Version: 3.99.0"';
+    // This etcd starts only on an empty data directory.
+    await install(upgraded, 'for flag; do [ -e "${flag#--data-dir=}/member" ] && exit 1; done');
+    const { view } = await run(scene, host, beforeUpgrade);
+    expect(view).toMatchObject({ phase: 'aborted', failure: { code: 'GUARD_CHANGED' } });
+    expect(await etcdPids(scene)).toEqual(pids);
+    expect(await refused(scene, host, 'restore', 'plan', '--discard-current')).toMatchObject({
+      code: 'GUARD_UNTESTED_ETCD',
+    });
+
+    const flags = ['--discard-current', '--allow-untested-etcd'];
+    const { view: unable } = await run(scene, host, await plan(scene, host, ...flags));
+    expect(unable).toMatchObject({ phase: 'aborted', failure: { code: 'TEST_RESTORE_UNAVAILABLE' } });
+    expect(unable.failure?.message).toContain('may need another data format');
+    expect(await etcdPids(scene)).toEqual(pids);
+
+    await install(upgraded, `touch ${started}`);
+    const allowed = await plan(scene, host, ...flags);
+    expect(allowed.decided.snapshot.grade).toBe('booted');
+    expect(existsSync(started)).toBe(false);
+    expect((await run(scene, host, allowed)).view.phase).toBe('finished');
+    expect(existsSync(started)).toBe(true);
+    expect((await readFile(stored)).equals(bytes)).toBe(true);
+  },
+);
 
 test('a test restore proves the log that the agent has followed since the previous snapshot', async () => {
   await using scene = await openHealthyScene({ hosts: 1, overrides: () => ({ snapshots: { log: {} } }) });

@@ -5,6 +5,7 @@ import { expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { doctorReport, type DoctorReport } from '../../../src/formats/status/doctor-report.ts';
 import { CHECK_IDS } from '../../../src/health/doctor/checks/check.ts';
+import { variant } from '../../support/all-cases.ts';
 import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { LabCluster, LIFEBOAT, type LabHost } from '../../support/lab-cluster.ts';
@@ -95,58 +96,61 @@ test('the doctor finds nothing on healthy hosts, and what is wrong on others', a
   expect(withStatus(lostConfig.report, 'fail')).toEqual(['agent.running', 'agent.config']);
 });
 
-test('an agent that runs what `config init` made of an etcd serves the same cluster, and is well', async () => {
-  await using directory = await temporaryDirectory();
-  await using etcd = await startEtcd();
-  const configFile = join(directory.path, 'c.yaml');
-  const init = [
-    'config',
-    'init',
-    '--pid',
-    String(etcd.pid),
-    '--supervisor',
-    'process',
-    '--write',
-    configFile,
-  ];
-  const made = await execa(process.execPath, [LIFEBOAT, ...init], { reject: false });
-  expect(made).toMatchObject({ exitCode: 0 });
-  expect(made.stderr).toContain(`stop process ${etcd.pid} before you start the agent`);
-  await etcd.ctl('put', 'written', 'before');
-  await etcd.stop();
+variant(
+  'an agent that runs what `config init` made of an etcd serves the same cluster, and is well',
+  async () => {
+    await using directory = await temporaryDirectory();
+    await using etcd = await startEtcd();
+    const configFile = join(directory.path, 'c.yaml');
+    const init = [
+      'config',
+      'init',
+      '--pid',
+      String(etcd.pid),
+      '--supervisor',
+      'process',
+      '--write',
+      configFile,
+    ];
+    const made = await execa(process.execPath, [LIFEBOAT, ...init], { reject: false });
+    expect(made).toMatchObject({ exitCode: 0 });
+    expect(made.stderr).toContain(`stop process ${etcd.pid} before you start the agent`);
+    await etcd.ctl('put', 'written', 'before');
+    await etcd.stop();
 
-  // Only where things are is changed, as many tests share this machine.
-  const [mesh = 0, monitoring = 0] = await freePorts(2);
-  const socket = join(directory.path, 'control.sock');
-  const config = parse(await readFile(configFile, 'utf8')) as Record<string, Record<string, unknown>>;
-  config['agent'] = { ...config['agent'], stateDir: join(directory.path, 'state'), controlSocket: socket };
-  config['mesh'] = { ...config['mesh'], listen: `127.0.0.1:${mesh}` };
-  config['monitoring'] = { listen: `127.0.0.1:${monitoring}` };
-  await writeFile(configFile, stringify(config), { mode: 0o600 });
+    // Only where things are is changed, as many tests share this machine.
+    const [mesh = 0, monitoring = 0] = await freePorts(2);
+    const socket = join(directory.path, 'control.sock');
+    const config = parse(await readFile(configFile, 'utf8')) as Record<string, Record<string, unknown>>;
+    config['agent'] = { ...config['agent'], stateDir: join(directory.path, 'state'), controlSocket: socket };
+    config['mesh'] = { ...config['mesh'], listen: `127.0.0.1:${mesh}` };
+    config['monitoring'] = { listen: `127.0.0.1:${monitoring}` };
+    await writeFile(configFile, stringify(config), { mode: 0o600 });
 
-  const host: LabHost = {
-    name: 'only',
-    directory: directory.path,
-    configFile,
-    socket,
-    dataDir: etcd.dataDir,
-    clientUrl: etcd.endpoint,
-    peerUrl: etcd.peerUrl,
-    monitoringUrl: '',
-    meshPort: mesh,
-  };
-  await using lab = new LabCluster([host]);
-  await lab.startAgent(host);
-  await lab.untilHealthy();
-  // The agent looks at its member now and then: it may not have seen yet that it serves.
-  await expect
-    .poll(async () => (await lab.ask(host, 'status', {})).etcd, PATIENT)
-    .toMatchObject({ process: 'running', hasQuorum: true, dataDir: etcd.dataDir });
-  expect(await etcd.ctl('get', 'written', '--print-value-only')).toBe('before');
-  expect((await lab.cli(host, 'snapshot', 'save')).exitCode).toBe(0);
-  const { exitCode, report } = await examine(lab, host);
-  expect({ exitCode, failed: withStatus(report, 'fail') }).toEqual({ exitCode: 0, failed: [] });
-});
+    const host: LabHost = {
+      name: 'only',
+      directory: directory.path,
+      configFile,
+      socket,
+      dataDir: etcd.dataDir,
+      clientUrl: etcd.endpoint,
+      peerUrl: etcd.peerUrl,
+      monitoringUrl: '',
+      meshPort: mesh,
+    };
+    await using lab = new LabCluster([host]);
+    await lab.startAgent(host);
+    await lab.untilHealthy();
+    // The agent looks at its member now and then: it may not have seen yet that it serves.
+    await expect
+      .poll(async () => (await lab.ask(host, 'status', {})).etcd, PATIENT)
+      .toMatchObject({ process: 'running', hasQuorum: true, dataDir: etcd.dataDir });
+    expect(await etcd.ctl('get', 'written', '--print-value-only')).toBe('before');
+    expect((await lab.cli(host, 'snapshot', 'save')).exitCode).toBe(0);
+    const { exitCode, report } = await examine(lab, host);
+    expect({ exitCode, failed: withStatus(report, 'fail') }).toEqual({ exitCode: 0, failed: [] });
+  },
+);
 
 test('new hosts log no error, and doctor names a peer URL that does not resolve', async () => {
   await using scene = await openHealthyScene({ hosts: 2 });

@@ -6,6 +6,7 @@ import { levelOf } from '../../../src/agent/page/level.ts';
 import { clusterStatusText } from '../../../src/cli/host/cluster-status.ts';
 import { plain } from '../../../src/cli/terminal/colour.ts';
 import { makeRecipients } from '../../support/age-recipients.ts';
+import { RUNS_ALL } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -78,7 +79,7 @@ async function addStore({ lab }: Scene, host: LabHost, offsite: object): Promise
   await expect.poll(() => hasStore().catch(() => false), PATIENT).toBe(true);
 }
 
-test('`status --all` raises no false alarm through a new store, a restore, an undo, a new member and restarts', async () => {
+test('`status --all` raises no false alarm through a new store and a restore, and in the matrix an undo, a new member and restarts', async () => {
   await using store = await temporaryDirectory(MOUNTED);
   const { recipients } = await makeRecipients();
   await using scene = await openKeyedScene({
@@ -103,6 +104,9 @@ test('`status --all` raises no false alarm through a new store, a restore, an un
   const { view } = await run(scene, h1, await plan(scene, h1, '--discard-current'));
   await putKeys(h1, 1, 'restored-');
   await watcher.untilGreen();
+  expect([...watcher.faults]).toEqual([]);
+  expect([...watcher.seen].join()).toContain('updating the off-site store');
+  if (!RUNS_ALL) return;
 
   watcher.step = 'an undo';
   expect((await run(scene, h1, await planUndo(scene, h1, view.operation))).exitCode).toBe(0);
@@ -130,5 +134,4 @@ test('`status --all` raises no false alarm through a new store, a restore, an un
   }
 
   expect([...watcher.faults]).toEqual([]);
-  expect([...watcher.seen].join()).toContain('updating the off-site store');
 }, 600_000);

@@ -97,7 +97,7 @@ test('a database above its quota is critical before etcd raises the alarm, and t
   await expect(lab.ctl(host, 'put', 'a', 'b')).rejects.toThrow('database space exceeded');
 });
 
-test('the printed commands replace the member that the alarm CORRUPT names', async () => {
+variant('the printed commands replace the member that the alarm CORRUPT names', async () => {
   await using scene = await openHealthyScene({ hosts: 3 });
   const [h1, h2] = threeOf(scene);
   await putKeys(h1, 10);
@@ -135,7 +135,7 @@ variant('the printed commands give a member that disagrees the data of the other
   await untilRepaired(scene);
 });
 
-test('the printed command ends a fork with the chosen data', async () => {
+variant('the printed command ends a fork with the chosen data', async () => {
   await using scene = await openHealthyScene({ hosts: 2 });
   const { lab } = scene;
   const [h1, h2] = [lab.host(0), lab.host(1)];

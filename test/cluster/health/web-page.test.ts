@@ -30,10 +30,10 @@ import { fillQuota, follow, SMALL_QUOTA } from './shown-problems.ts';
 
 const WINDOWS = [
   { width: 1280, colorScheme: 'light' },
-  { width: 390, colorScheme: 'dark' },
   ...(!RUNS_ALL
     ? []
     : ([
+        { width: 390, colorScheme: 'dark' },
         { width: 1280, colorScheme: 'dark' },
         { width: 390, colorScheme: 'light' },
       ] as const)),

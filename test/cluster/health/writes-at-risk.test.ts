@@ -87,7 +87,7 @@ variant('without the log, a cluster loses 0 while the newest copy has its revisi
   expect(await lost()).toBe('writes');
 });
 
-test('the doctor says why the log stays on the host', async () => {
+variant('the doctor says why the log stays on the host', async () => {
   await using store = await temporaryDirectory(MOUNTED);
   const offsite = { directory: { path: join(store.path, 'copies') }, encryptTo: 'none' };
   await using scene = await openHealthyScene({

@@ -121,25 +121,28 @@ variant('an agent that is killed while it prepares aborts the restore, and nothi
   await expectContentsEverywhere(scene, held);
 });
 
-test('a coordinator that is killed while hosts prepare ends its operation in an abort when it is back', async () => {
-  await using scene = await openLivingScene();
-  const [h1, h2] = threeOf(scene);
-  await save(scene, h2);
-  const held = await contentsOf(scene, h1);
-  const pids = await etcdPids(scene);
-  const made = await plan(scene, h1, '--discard-current');
-  await flags.testRestoreWaits(h2).set();
-  runUnwatched(scene, h1, made);
-  await untilTestRestoreWaits(h2);
+variant(
+  'a coordinator that is killed while hosts prepare ends its operation in an abort when it is back',
+  async () => {
+    await using scene = await openLivingScene();
+    const [h1, h2] = threeOf(scene);
+    await save(scene, h2);
+    const held = await contentsOf(scene, h1);
+    const pids = await etcdPids(scene);
+    const made = await plan(scene, h1, '--discard-current');
+    await flags.testRestoreWaits(h2).set();
+    runUnwatched(scene, h1, made);
+    await untilTestRestoreWaits(h2);
 
-  await scene.lab.stopAgent(h1, 'SIGKILL');
-  await scene.lab.startAgent(h1);
+    await scene.lab.stopAgent(h1, 'SIGKILL');
+    await scene.lab.startAgent(h1);
 
-  await expectPhaseEverywhere(scene, made, 'aborted');
-  await expectTidy(scene);
-  expect(await etcdPids(scene)).toEqual(pids);
-  await expectContentsEverywhere(scene, held);
-});
+    await expectPhaseEverywhere(scene, made, 'aborted');
+    await expectTidy(scene);
+    expect(await etcdPids(scene)).toEqual(pids);
+    await expectContentsEverywhere(scene, held);
+  },
+);
 
 variant(
   'a coordinator that is killed after the decision completes its operation when it is back',

@@ -154,50 +154,53 @@ variant('a command that the crash of its agent cut off runs again at the next st
   expect(await ran(h1)).toHaveLength(3);
 });
 
-test('a command before the stop that fails on one host aborts the restore, and every host calls for help once', async () => {
-  await using scene = await openSceneWithHooks(3);
-  const [h1, h2, h3] = [scene.lab.host(0), scene.lab.host(1), scene.lab.host(2)];
-  const say = `echo "$LIFEBOAT_FAILURE_CODE $LIFEBOAT_FAILURE_MESSAGE" >"$(dirname "$0")/cause"`;
-  for (const host of [h1, h2]) await setHook(host, say);
-  await setHook(h3, `${say}\n[ $LIFEBOAT_HOOK != preStop ] || { echo the clients cling on >&2; exit 4; }`);
-  await save(scene, h1);
-  const oldClusterId = await clusterIdAt(scene, h1);
+variant(
+  'a command before the stop that fails on one host aborts the restore, and every host calls for help once',
+  async () => {
+    await using scene = await openSceneWithHooks(3);
+    const [h1, h2, h3] = [scene.lab.host(0), scene.lab.host(1), scene.lab.host(2)];
+    const say = `echo "$LIFEBOAT_FAILURE_CODE $LIFEBOAT_FAILURE_MESSAGE" >"$(dirname "$0")/cause"`;
+    for (const host of [h1, h2]) await setHook(host, say);
+    await setHook(h3, `${say}\n[ $LIFEBOAT_HOOK != preStop ] || { echo the clients cling on >&2; exit 4; }`);
+    await save(scene, h1);
+    const oldClusterId = await clusterIdAt(scene, h1);
 
-  const made = await plan(scene, h1, '--discard-current');
-  const { exitCode, view } = await run(scene, h1, made);
+    const made = await plan(scene, h1, '--discard-current');
+    const { exitCode, view } = await run(scene, h1, made);
 
-  expect({ exitCode, phase: view.phase }).toEqual({ exitCode: 7, phase: 'aborted' });
-  expect(view.failure).toMatchObject({
-    code: 'PRE_STOP_FAILED',
-    message: expect.stringMatching(/^h3: pre-stop: .*exit status 4: the clients cling on$/) as string,
-  });
-  for (const host of scene.hosts) {
-    await untilPhase(scene, host, made, 'aborted');
-    await expect
-      .poll(() => ran(host), PATIENT)
-      .toEqual([`preStop ${view.operation} `, `onFailure ${view.operation} aborted`]);
-    expect(await readFile(join(host.directory, 'cause'), 'utf8')).toMatch(
-      /^PRE_STOP_FAILED h3: .*the clients cling on$/m,
+    expect({ exitCode, phase: view.phase }).toEqual({ exitCode: 7, phase: 'aborted' });
+    expect(view.failure).toMatchObject({
+      code: 'PRE_STOP_FAILED',
+      message: expect.stringMatching(/^h3: pre-stop: .*exit status 4: the clients cling on$/) as string,
+    });
+    for (const host of scene.hosts) {
+      await untilPhase(scene, host, made, 'aborted');
+      await expect
+        .poll(() => ran(host), PATIENT)
+        .toEqual([`preStop ${view.operation} `, `onFailure ${view.operation} aborted`]);
+      expect(await readFile(join(host.directory, 'cause'), 'utf8')).toMatch(
+        /^PRE_STOP_FAILED h3: .*the clients cling on$/m,
+      );
+    }
+    expect((await auditAt(scene, h3)).toSorted()).toEqual([
+      'hook-ended onFailure done',
+      'hook-ended preStop failed',
+      'operation-decided abort',
+      'operation-ended aborted',
+      'operation-opened',
+    ]);
+    const shown = await scene.lab.cli(
+      h1,
+      '--config',
+      h1.configFile,
+      'audit',
+      'show',
+      '--operation',
+      view.operation,
     );
-  }
-  expect((await auditAt(scene, h3)).toSorted()).toEqual([
-    'hook-ended onFailure done',
-    'hook-ended preStop failed',
-    'operation-decided abort',
-    'operation-ended aborted',
-    'operation-opened',
-  ]);
-  const shown = await scene.lab.cli(
-    h1,
-    '--config',
-    h1.configFile,
-    'audit',
-    'show',
-    '--operation',
-    view.operation,
-  );
-  expect(shown.stdout).toMatch(/operation-ended .* aborted: PRE_STOP_FAILED: h3: .*the clients cling on$/m);
-  await scene.lab.untilHealthy();
-  for (const host of scene.hosts) expect(await clusterIdAt(scene, host)).toBe(oldClusterId);
-  await expectTidy(scene);
-});
+    expect(shown.stdout).toMatch(/operation-ended .* aborted: PRE_STOP_FAILED: h3: .*the clients cling on$/m);
+    await scene.lab.untilHealthy();
+    for (const host of scene.hosts) expect(await clusterIdAt(scene, host)).toBe(oldClusterId);
+    await expectTidy(scene);
+  },
+);

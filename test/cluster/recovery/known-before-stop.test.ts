@@ -1,6 +1,7 @@
 import { copyFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { variant } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import { startEtcd } from '../../support/etcd/etcd-process.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
@@ -13,7 +14,7 @@ async function raiseAlarm({ lab }: Scene, host: LabHost, alarm: string): Promise
   expect((await fetch(`${host.clientUrl}/v3/maintenance/alarm`, { method: 'POST', body })).ok).toBe(true);
 }
 
-test('a restore clears the alarm CORRUPT, and no undo returns to it', async () => {
+variant('a restore clears the alarm CORRUPT, and no undo returns to it', async () => {
   await using scene = await openHealthyScene({ hosts: 1 });
   const h1 = scene.lab.host(0);
   await putKeys(h1, 10);

@@ -134,16 +134,19 @@ const SETTINGS: Readonly<Record<string, readonly Case[]>> = {
   ],
 };
 
-/** The gate takes the first case of each setting, in turns on one host and on all. */
+const GATE_SETTINGS = ['dataDir', 'endpoint', 'start command'];
+
+/** The gate takes the first case of some settings, on one host or on all. */
 const CASES = Object.entries(SETTINGS).flatMap(([setting, cases], index) =>
-  (RUNS_ALL ? cases : cases.slice(0, 1)).flatMap(([what, change, outcomes]) =>
-    (RUNS_ALL ? [1, 3] : [index % 2 === 0 ? 1 : 3]).map((count) => ({
-      setting,
-      what,
-      count,
-      change,
-      outcomes,
-    })),
+  (RUNS_ALL ? cases : cases.slice(0, GATE_SETTINGS.includes(setting) ? 1 : 0)).flatMap(
+    ([what, change, outcomes]) =>
+      (RUNS_ALL ? [1, 3] : [index % 2 === 0 ? 1 : 3]).map((count) => ({
+        setting,
+        what,
+        count,
+        change,
+        outcomes,
+      })),
   ),
 );
 

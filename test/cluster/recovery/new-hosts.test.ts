@@ -127,52 +127,55 @@ variant('if the configuration names the peers, a replacement says what to edit',
   );
 });
 
-test('both sides report a reinstalled host, and the hints lead to a restore and back to three members', async () => {
-  await using scene = await openKeyedScene({ hosts: 3 });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  await startCluster(scene);
-  await save(scene, h1);
-  const held = await contentsOf(scene, h1);
-  const others =
-    (await readIdentity(identityOf(h1).stateDir))?.agents.filter(({ name }) => name !== 'h2') ?? [];
-  for (const host of [h2, h3]) await loseDisk(scene, host);
-  const own = await makeKey(h2);
-  await writeAgents(identityOf(h2).stateDir, [...others, ...own]);
-  await lab.startAgent(h2);
+variant(
+  'both sides report a reinstalled host, and the hints lead to a restore and back to three members',
+  async () => {
+    await using scene = await openKeyedScene({ hosts: 3 });
+    const { lab } = scene;
+    const [h1, h2, h3] = threeOf(scene);
+    await startCluster(scene);
+    await save(scene, h1);
+    const held = await contentsOf(scene, h1);
+    const others =
+      (await readIdentity(identityOf(h1).stateDir))?.agents.filter(({ name }) => name !== 'h2') ?? [];
+    for (const host of [h2, h3]) await loseDisk(scene, host);
+    const own = await makeKey(h2);
+    await writeAgents(identityOf(h2).stateDir, [...others, ...own]);
+    await lab.startAgent(h2);
 
-  const invite = 'lifeboat invite h2 --replace-key';
-  const advice = `Run \`${invite}\` on h1, and the line that it prints on h2`;
-  for (const host of [h1, h2]) {
-    await expect.poll(async () => (await lab.cli(host, 'status')).stdout, PATIENT).toContain(advice);
-    const outputs = await Promise.all(
-      [['status', '--all'], ['doctor'], ['restore', 'plan'], ['member', 'rejoin']].map(async (words) => {
-        const { stdout, stderr } = await lab.cli(host, ...words);
-        return `${stdout}${stderr}`.replaceAll(` --socket ${host.socket}`, '');
-      }),
-    );
-    for (const output of outputs.slice(0, 3)) {
-      expect(output).toContain('h2 was reinstalled');
-      expect(output).toContain(invite);
-      expect(output).toContain('lifeboat invite h3 --replace-key');
-      expect(output).not.toMatch(/Node\.js|--without h2|--replace-key` on h2/);
+    const invite = 'lifeboat invite h2 --replace-key';
+    const advice = `Run \`${invite}\` on h1, and the line that it prints on h2`;
+    for (const host of [h1, h2]) {
+      await expect.poll(async () => (await lab.cli(host, 'status')).stdout, PATIENT).toContain(advice);
+      const outputs = await Promise.all(
+        [['status', '--all'], ['doctor'], ['restore', 'plan'], ['member', 'rejoin']].map(async (words) => {
+          const { stdout, stderr } = await lab.cli(host, ...words);
+          return `${stdout}${stderr}`.replaceAll(` --socket ${host.socket}`, '');
+        }),
+      );
+      for (const output of outputs.slice(0, 3)) {
+        expect(output).toContain('h2 was reinstalled');
+        expect(output).toContain(invite);
+        expect(output).toContain('lifeboat invite h3 --replace-key');
+        expect(output).not.toMatch(/Node\.js|--without h2|--replace-key` on h2/);
+      }
+      expect(outputs[3]).toContain('lifeboat status --all');
     }
-    expect(outputs[3]).toContain('lifeboat status --all');
-  }
 
-  await loseDisk(scene, h2);
-  await joinThrough(scene, h1, h2, true);
-  await expect
-    .poll(async () => (await lab.cli(h1, 'restore', 'plan', '--without', 'h3')).exitCode, PATIENT)
-    .toBe(0);
-  const { view } = await run(scene, h1, await plan(scene, h1, '--without', 'h3'));
-  expect(view.next).toContainEqual(expect.stringMatching(/^lifeboat member rejoin {2}# on h3/));
-  await joinThrough(scene, h1, h3, true);
-  await untilRecommended(scene, h3, ['lifeboat member rejoin']);
-  await type(scene, h3, 'lifeboat member rejoin --yes');
-  expect((await lab.ctl(h1, 'member', 'list')).trim().split('\n')).toHaveLength(3);
-  expect(await contentsOf(scene, h3)).toEqual(held);
-});
+    await loseDisk(scene, h2);
+    await joinThrough(scene, h1, h2, true);
+    await expect
+      .poll(async () => (await lab.cli(h1, 'restore', 'plan', '--without', 'h3')).exitCode, PATIENT)
+      .toBe(0);
+    const { view } = await run(scene, h1, await plan(scene, h1, '--without', 'h3'));
+    expect(view.next).toContainEqual(expect.stringMatching(/^lifeboat member rejoin {2}# on h3/));
+    await joinThrough(scene, h1, h3, true);
+    await untilRecommended(scene, h3, ['lifeboat member rejoin']);
+    await type(scene, h3, 'lifeboat member rejoin --yes');
+    expect((await lab.ctl(h1, 'member', 'list')).trim().split('\n')).toHaveLength(3);
+    expect(await contentsOf(scene, h3)).toEqual(held);
+  },
+);
 
 variant('a host on which etcd failed without data is called wiped, and rejoins', async () => {
   await using scene = await openKeyedScene({ hosts: 3 });
@@ -221,55 +224,58 @@ variant('an empty cluster of two new hosts does not outvote the last host with d
   for (const host of newHosts) expect(await contentsOf(scene, host)).toEqual(held);
 });
 
-test('new hosts are told to join first, then to fetch the off-site copy, and no plan recommends itself', async () => {
-  await using store = await temporaryDirectory(MOUNTED);
-  const identity = await generateX25519Identity();
-  const offsite = { directory: { path: store.path }, encryptTo: [await identityToRecipient(identity)] };
-  await using scene = await openKeyedScene({ hosts: 3, overrides: () => ({ snapshots: { offsite } }) });
-  const { lab } = scene;
-  const hosts = threeOf(scene);
-  const [h1] = hosts;
-  await startTogether(scene, hosts);
-  await lab.untilHealthy();
-  await putKeys(h1, 300);
-  const { id } = await save(scene, h1);
-  await lab.json(h1, 'snapshot', 'push');
-  const identityFile = join(scene.directory, 'backup.key');
-  await writeFile(identityFile, identity);
-  const file = join(scene.directory, 'exported.db');
-  await lab.json(h1, 'snapshot', 'export', id, file);
-  const own = await makeKey(h1);
-  const key = await Promise.all(
-    ['key.pem', 'certificate.pem'].map(
-      async (name) => [name, await readFile(join(identityOf(h1).stateDir, 'identity', name))] as const,
-    ),
-  );
-  for (const host of hosts) await loseDisk(scene, host);
-  // With its old key, h1 trusts the copy.
-  await makeKey(h1);
-  for (const [name, bytes] of key) await writeFile(join(identityOf(h1).stateDir, 'identity', name), bytes);
-  await writeAgents(identityOf(h1).stateDir, own);
-  await lab.startAgent(h1);
+variant(
+  'new hosts are told to join first, then to fetch the off-site copy, and no plan recommends itself',
+  async () => {
+    await using store = await temporaryDirectory(MOUNTED);
+    const identity = await generateX25519Identity();
+    const offsite = { directory: { path: store.path }, encryptTo: [await identityToRecipient(identity)] };
+    await using scene = await openKeyedScene({ hosts: 3, overrides: () => ({ snapshots: { offsite } }) });
+    const { lab } = scene;
+    const hosts = threeOf(scene);
+    const [h1] = hosts;
+    await startTogether(scene, hosts);
+    await lab.untilHealthy();
+    await putKeys(h1, 300);
+    const { id } = await save(scene, h1);
+    await lab.json(h1, 'snapshot', 'push');
+    const identityFile = join(scene.directory, 'backup.key');
+    await writeFile(identityFile, identity);
+    const file = join(scene.directory, 'exported.db');
+    await lab.json(h1, 'snapshot', 'export', id, file);
+    const own = await makeKey(h1);
+    const key = await Promise.all(
+      ['key.pem', 'certificate.pem'].map(
+        async (name) => [name, await readFile(join(identityOf(h1).stateDir, 'identity', name))] as const,
+      ),
+    );
+    for (const host of hosts) await loseDisk(scene, host);
+    // With its old key, h1 trusts the copy.
+    await makeKey(h1);
+    for (const [name, bytes] of key) await writeFile(join(identityOf(h1).stateDir, 'identity', name), bytes);
+    await writeAgents(identityOf(h1).stateDir, own);
+    await lab.startAgent(h1);
 
-  const fetch = `lifeboat snapshot fetch ${id} --identity-file PATH`;
-  await untilRecommended(scene, h1, ['lifeboat invite', fetch]);
-  const alone = await plan(scene, h1, '--file', file, '--discard-current', '--allow-foreign');
-  expect(alone.measured.warnings.join('\n')).toMatch(
-    /no agent: m2, m3\. .* only one member\. .*`lifeboat invite`/,
-  );
+    const fetch = `lifeboat snapshot fetch ${id} --identity-file PATH`;
+    await untilRecommended(scene, h1, ['lifeboat invite', fetch]);
+    const alone = await plan(scene, h1, '--file', file, '--discard-current', '--allow-foreign');
+    expect(alone.measured.warnings.join('\n')).toMatch(
+      /no agent: m2, m3\. .* only one member\. .*`lifeboat invite`/,
+    );
 
-  await lab.stopAgent(h1, 'SIGTERM');
-  for (const path of [h1.dataDir, join(identityOf(h1).stateDir, 'snapshots')])
-    await rm(path, { recursive: true, force: true });
-  await startTogether(scene, hosts);
-  await lab.untilHealthy();
-  await untilRecommended(scene, h1, [fetch]);
-  for (const options of [[], ['--discard-current']]) {
-    const { stderr } = await lab.cli(h1, 'restore', 'plan', ...options);
-    expect(stderr).toContain(advised(h1, fetch));
-    expect(stderr).not.toMatch(/lifeboat (--socket \S+ )?restore plan( --discard-current)?`?$/m);
-  }
-  await type(scene, h1, fetch.replace('PATH', identityFile));
-  const [next] = (await lab.ask(h1, 'cluster.status', {})).proposals;
-  expect(await type(scene, h1, next?.command ?? '')).toContain('restore run --confirm');
-});
+    await lab.stopAgent(h1, 'SIGTERM');
+    for (const path of [h1.dataDir, join(identityOf(h1).stateDir, 'snapshots')])
+      await rm(path, { recursive: true, force: true });
+    await startTogether(scene, hosts);
+    await lab.untilHealthy();
+    await untilRecommended(scene, h1, [fetch]);
+    for (const options of [[], ['--discard-current']]) {
+      const { stderr } = await lab.cli(h1, 'restore', 'plan', ...options);
+      expect(stderr).toContain(advised(h1, fetch));
+      expect(stderr).not.toMatch(/lifeboat (--socket \S+ )?restore plan( --discard-current)?`?$/m);
+    }
+    await type(scene, h1, fetch.replace('PATH', identityFile));
+    const [next] = (await lab.ask(h1, 'cluster.status', {})).proposals;
+    expect(await type(scene, h1, next?.command ?? '')).toContain('restore run --confirm');
+  },
+);

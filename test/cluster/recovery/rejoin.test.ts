@@ -109,45 +109,48 @@ test('a host that missed a restore is fenced when it comes back, and rejoins the
   await expectRestartedByItsAgent(scene, h3);
 });
 
-test('a member that lost its data while quorum lives is replaced, though its agent is killed again and again', async () => {
-  await using scene = await openHealthyScene({ hosts: 3 });
-  const [h1, h2, h3] = threeOf(scene);
-  await putKeys(h1, 300);
-  await save(scene, h1);
-  const clusterId = (await clusterIdAt(scene, h1)) ?? '';
-  expect(await refused(scene, h3, 'member', 'rejoin', '--yes')).toMatchObject({ code: 'MEMBER_CURRENT' });
-  expect(await refused(scene, h3, 'member', 'replace', 'h2', '--yes')).toMatchObject({ exitCode: 3 });
-  await loseMembers(scene, [h3]);
-  // It may have been the leader.
-  await expect.poll(async () => (await scene.lab.ask(h2, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
-  await putKeys(h2, 100, 'later-');
-  const plain = await refused(scene, h1, 'restore', 'plan');
-  expect(plain).toMatchObject({ exitCode: 3, code: 'GUARD_QUORUM_ALIVE' });
-  expect(await refused(scene, h3, 'member', 'replace', 'h9', '--yes')).toMatchObject({
-    code: 'MEMBER_UNKNOWN',
-  });
-  expect(await refused(scene, h3, 'member', 'replace', 'h1', '--yes')).toMatchObject({
-    code: 'MEMBER_ALIVE',
-  });
+variant(
+  'a member that lost its data while quorum lives is replaced, though its agent is killed again and again',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3 });
+    const [h1, h2, h3] = threeOf(scene);
+    await putKeys(h1, 300);
+    await save(scene, h1);
+    const clusterId = (await clusterIdAt(scene, h1)) ?? '';
+    expect(await refused(scene, h3, 'member', 'rejoin', '--yes')).toMatchObject({ code: 'MEMBER_CURRENT' });
+    expect(await refused(scene, h3, 'member', 'replace', 'h2', '--yes')).toMatchObject({ exitCode: 3 });
+    await loseMembers(scene, [h3]);
+    // It may have been the leader.
+    await expect.poll(async () => (await scene.lab.ask(h2, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
+    await putKeys(h2, 100, 'later-');
+    const plain = await refused(scene, h1, 'restore', 'plan');
+    expect(plain).toMatchObject({ exitCode: 3, code: 'GUARD_QUORUM_ALIVE' });
+    expect(await refused(scene, h3, 'member', 'replace', 'h9', '--yes')).toMatchObject({
+      code: 'MEMBER_UNKNOWN',
+    });
+    expect(await refused(scene, h3, 'member', 'replace', 'h1', '--yes')).toMatchObject({
+      code: 'MEMBER_ALIVE',
+    });
 
-  const { plan: made } = await scene.lab.ask(h3, 'member.plan', { replace: 'h3' });
-  scene.lab.ask(h3, 'member.join', { planHash: made.hash, requestedBy: 'test' }).catch(() => undefined);
-  for (const step of ['remove-members', 'add-member', 'join', 'promote']) {
-    await expect.poll(() => stepsAt(h3), { ...PATIENT, interval: 5 }).toContain(step);
-    await scene.lab.stopAgent(h3, 'SIGKILL');
-    await scene.lab.startAgent(h3);
-  }
+    const { plan: made } = await scene.lab.ask(h3, 'member.plan', { replace: 'h3' });
+    scene.lab.ask(h3, 'member.join', { planHash: made.hash, requestedBy: 'test' }).catch(() => undefined);
+    for (const step of ['remove-members', 'add-member', 'join', 'promote']) {
+      await expect.poll(() => stepsAt(h3), { ...PATIENT, interval: 5 }).toContain(step);
+      await scene.lab.stopAgent(h3, 'SIGKILL');
+      await scene.lab.startAgent(h3);
+    }
 
-  await expect.poll(() => fenceAt(scene, h3), PATIENT).toEqual({ state: undefined, process: 'running' });
-  await expectThreeMembers(scene, clusterId);
-  const held = await contentsOf(scene, h1);
-  expect(held).toHaveLength(400);
-  await expect.poll(() => contentsOf(scene, h3), PATIENT).toEqual(held);
-  // Each start of the agent goes on with it; it ends once.
-  const told = await memberLinesOf(scene, h3);
-  expect(new Set(told.slice(0, -1).map(({ stage }) => stage))).toEqual(new Set(['begun']));
-  expect(told.at(-1)).toMatchObject({ action: 'join', stage: 'done', clusterId });
-});
+    await expect.poll(() => fenceAt(scene, h3), PATIENT).toEqual({ state: undefined, process: 'running' });
+    await expectThreeMembers(scene, clusterId);
+    const held = await contentsOf(scene, h1);
+    expect(held).toHaveLength(400);
+    await expect.poll(() => contentsOf(scene, h3), PATIENT).toEqual(held);
+    // Each start of the agent goes on with it; it ends once.
+    const told = await memberLinesOf(scene, h3);
+    expect(new Set(told.slice(0, -1).map(({ stage }) => stage))).toEqual(new Set(['begun']));
+    expect(told.at(-1)).toMatchObject({ action: 'join', stage: 'done', clusterId });
+  },
+);
 
 variant('a member whose data etcd refuses comes back, though its agent is killed at every step', async () => {
   await using scene = await openHealthyScene({ hosts: 3, separateWalDir: true });

@@ -118,7 +118,7 @@ variant(
   },
 );
 
-test('the operator says by how much, also for a copy without a hash that was compacted', async () => {
+variant('the operator says by how much, also for a copy without a hash that was compacted', async () => {
   await using scene = await openHealthyScene({ hosts: 1 });
   const h1 = scene.lab.host(0);
   await putKeys(h1, 300);

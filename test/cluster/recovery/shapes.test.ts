@@ -131,7 +131,7 @@ variant('hosts that never ran a cluster are given one from a file that was made 
   await expectTidy(scene);
 });
 
-test('the alarm of a cluster that ran out of space is shown, tolerated, or disarmed', async () => {
+variant('the alarm of a cluster that ran out of space is shown, tolerated, or disarmed', async () => {
   await using scene = await openHealthyScene({ hosts: 1, etcdFlags: ['--quota-backend-bytes', '4000000'] });
   const h1 = scene.lab.host(0);
   await fillUntilAlarm(h1, (...args) => scene.lab.ctl(h1, ...args));

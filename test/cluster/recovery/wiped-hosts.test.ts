@@ -73,42 +73,45 @@ test('two wiped hosts that boot first wait for the third, and get all data back'
   await expectContentsEverywhere(scene, held);
 });
 
-test('a new cluster starts by itself only when all agents answer, or on request of the operator', async () => {
-  await using scene = await openHealthyScene({ hosts: 3 });
-  const { lab } = scene;
-  const [h1, h2, h3] = threeOf(scene);
-  await putKeys(h1, 1000);
-  const saved = await save(scene, h3);
-  for (const host of [h1, h2, h3]) await wipe(scene, host, { keepsState: host === h3 });
-  await Promise.all([lab.startAgent(h1), lab.startAgent(h2)]);
-  await expect.poll(() => problemAt(scene, h1), PATIENT).toContain('h3 (');
-  const refused = await lab.cli(h1, 'member', 'start');
-  expect(refused).toMatchObject({ exitCode: 1 });
-  expect(refused.stderr + refused.stdout).toContain('these agents did not answer: h3 (');
+variant(
+  'a new cluster starts by itself only when all agents answer, or on request of the operator',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3 });
+    const { lab } = scene;
+    const [h1, h2, h3] = threeOf(scene);
+    await putKeys(h1, 1000);
+    const saved = await save(scene, h3);
+    for (const host of [h1, h2, h3]) await wipe(scene, host, { keepsState: host === h3 });
+    await Promise.all([lab.startAgent(h1), lab.startAgent(h2)]);
+    await expect.poll(() => problemAt(scene, h1), PATIENT).toContain('h3 (');
+    const refused = await lab.cli(h1, 'member', 'start');
+    expect(refused).toMatchObject({ exitCode: 1 });
+    expect(refused.stderr + refused.stdout).toContain('these agents did not answer: h3 (');
 
-  for (const host of [h1, h2]) {
-    expect(await lab.cli(host, 'member', 'start', '--new-cluster', '--yes')).toMatchObject({ exitCode: 0 });
-  }
-  for (const host of [h1, h2]) {
-    await expect.poll(async () => (await lab.ask(host, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
-  }
-  // The new cluster waits for the third host, so this host joins by itself. It still has a snapshot.
-  await lab.startAgent(h3);
-  await expect.poll(async () => (await lab.ask(h3, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
-  const { id, revision } = saved;
-  expect((await lab.ask(h3, 'status', {})).etcd.snapshotAhead).toEqual({ id, revision });
-  const lost = new RegExp(`the cluster has lost data: .* snapshot ${id} .*lifeboat status --all`, 's');
-  const { stdout } = await statusWithAdvice(scene, h3);
-  expect(stdout).toMatch(lost);
-  expect(stdout).toContain(advised(h3, 'lifeboat restore plan --discard-current'));
-  expect((await lab.cli(h3, 'doctor')).stdout).toMatch(lost);
-  await expect
-    .poll(async () => (await scrape(h3.monitoringUrl)).value('etcd_lifeboat_etcd_data_lost', {}), PATIENT)
-    .toBe(1);
-  expect((await lab.ask(h1, 'status', {})).etcd.snapshotAhead).toBeUndefined();
-  expect(await save(scene, h3)).toMatchObject({ clusterId: saved.clusterId });
-  expect(await lab.cli(h3, 'snapshot', 'delete', id)).toMatchObject({ exitCode: 3 });
-});
+    for (const host of [h1, h2]) {
+      expect(await lab.cli(host, 'member', 'start', '--new-cluster', '--yes')).toMatchObject({ exitCode: 0 });
+    }
+    for (const host of [h1, h2]) {
+      await expect.poll(async () => (await lab.ask(host, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
+    }
+    // The new cluster waits for the third host, so this host joins by itself. It still has a snapshot.
+    await lab.startAgent(h3);
+    await expect.poll(async () => (await lab.ask(h3, 'status', {})).etcd.hasQuorum, PATIENT).toBe(true);
+    const { id, revision } = saved;
+    expect((await lab.ask(h3, 'status', {})).etcd.snapshotAhead).toEqual({ id, revision });
+    const lost = new RegExp(`the cluster has lost data: .* snapshot ${id} .*lifeboat status --all`, 's');
+    const { stdout } = await statusWithAdvice(scene, h3);
+    expect(stdout).toMatch(lost);
+    expect(stdout).toContain(advised(h3, 'lifeboat restore plan --discard-current'));
+    expect((await lab.cli(h3, 'doctor')).stdout).toMatch(lost);
+    await expect
+      .poll(async () => (await scrape(h3.monitoringUrl)).value('etcd_lifeboat_etcd_data_lost', {}), PATIENT)
+      .toBe(1);
+    expect((await lab.ask(h1, 'status', {})).etcd.snapshotAhead).toBeUndefined();
+    expect(await save(scene, h3)).toMatchObject({ clusterId: saved.clusterId });
+    expect(await lab.cli(h3, 'snapshot', 'delete', id)).toMatchObject({ exitCode: 3 });
+  },
+);
 
 variant(
   'a host that kept its data, but whose agent lost its state, keeps two wiped hosts waiting',

@@ -66,7 +66,7 @@ variant('after Ctrl-C during the restore, the demo leaves nothing behind', async
   await expect.poll(() => leftIn(place.path)).toEqual([]);
 });
 
-test('a demo that fails says why, and leaves only its files', async () => {
+variant('a demo that fails says why, and leaves only its files', async () => {
   await using place = await placeForDemo();
   const { exitCode, stdout } = await execa('npm', ['run', 'demo'], {
     cwd: ROOT,

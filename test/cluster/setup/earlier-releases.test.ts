@@ -43,7 +43,7 @@ const KEEP_ETCD = { supervisor: { onAgentStop: 'leave' } };
 
 const programs = new Map<string, string>();
 beforeAll(async () => {
-  for (const commit of new Set([FIRST, '9e1c9d9', '4ed57ab', ...STRICT, ...PEERS]))
+  for (const commit of new Set([FIRST, ...(RUNS_ALL ? ['9e1c9d9'] : []), '4ed57ab', ...STRICT, ...PEERS]))
     programs.set(commit, programIn(await buildRelease(commit)));
 }, 600_000);
 

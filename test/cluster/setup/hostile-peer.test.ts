@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { formatManifest, type SnapshotManifest } from '../../../src/formats/snapshot/snapshot-manifest.ts';
+import { variant } from '../../support/all-cases.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import {
   clusterIdAt,
@@ -117,23 +118,26 @@ async function forgeSnapshot(host: LabHost, real: SnapshotManifest): Promise<str
   return id;
 }
 
-test('a forged snapshot from 2099 damages no host, and the restore succeeds from an own backup', async () => {
-  await using scene = await openHealthyScene({ hosts: 3 });
-  const [h1, h2, h3] = threeOf(scene);
-  await putKeys(h1, 300);
-  const own = await save(scene, h1);
-  const held = await contentsOf(scene, h1);
-  const forged = await forgeSnapshot(h3, own);
-  await loseMembers(scene, [h2, h3]);
-  await untilQuorumIsLost(scene, [h1]);
-  const pid = await scene.lab.etcdPid(h1);
+variant(
+  'a forged snapshot from 2099 damages no host, and the restore succeeds from an own backup',
+  async () => {
+    await using scene = await openHealthyScene({ hosts: 3 });
+    const [h1, h2, h3] = threeOf(scene);
+    await putKeys(h1, 300);
+    const own = await save(scene, h1);
+    const held = await contentsOf(scene, h1);
+    const forged = await forgeSnapshot(h3, own);
+    await loseMembers(scene, [h2, h3]);
+    await untilQuorumIsLost(scene, [h1]);
+    const pid = await scene.lab.etcdPid(h1);
 
-  const made = await plan(scene, h1, '--snapshot', forged);
-  expect((await run(scene, h1, made)).exitCode).not.toBe(0);
-  expect(await scene.lab.etcdPid(h1)).toBe(pid);
-  expect(await readdir(join(h1.directory, 'state', 'snapshots'))).toContain(own.id);
+    const made = await plan(scene, h1, '--snapshot', forged);
+    expect((await run(scene, h1, made)).exitCode).not.toBe(0);
+    expect(await scene.lab.etcdPid(h1)).toBe(pid);
+    expect(await readdir(join(h1.directory, 'state', 'snapshots'))).toContain(own.id);
 
-  const { exitCode } = await run(scene, h1, await plan(scene, h1, '--snapshot', own.id));
-  expect(exitCode).toBe(0);
-  await expectContentsEverywhere(scene, held);
-});
+    const { exitCode } = await run(scene, h1, await plan(scene, h1, '--snapshot', own.id));
+    expect(exitCode).toBe(0);
+    await expectContentsEverywhere(scene, held);
+  },
+);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { OperationPlan } from '../../../src/formats/recovery/plan.ts';
 import type { TestRestoreResult } from '../../../src/formats/snapshot/snapshot-results.ts';
+import { variant } from '../../support/all-cases.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import {
   clusterIdAt,
@@ -72,22 +73,25 @@ test('a restore and an undo stop no etcd if the password has changed since, and 
   expect(await scene.lab.ctl(h1, ...asRoot, 'get', 'key', '--print-value-only')).toBe('new');
 });
 
-test('a member rejoins a cluster that needs a password, although a learner refuses every login', async () => {
-  await using files = await temporaryDirectory();
-  const passwordFile = join(files.path, 'password');
-  await writeFile(passwordFile, 'spring');
-  await using scene = await openHealthyScene({
-    hosts: 3,
-    etcdFlags: ['--bcrypt-cost', '4'],
-    overrides: () => ({ etcd: { auth: { user: 'root', passwordFile } } }),
-  });
-  const [h1, , h3] = threeOf(scene);
-  await scene.lab.ctl(h1, 'user', 'add', 'root:spring');
-  await scene.lab.ctl(h1, 'user', 'grant-role', 'root', 'root');
-  await scene.lab.ctl(h1, 'auth', 'enable');
-  await loseMembers(scene, [h3]);
+variant(
+  'a member rejoins a cluster that needs a password, although a learner refuses every login',
+  async () => {
+    await using files = await temporaryDirectory();
+    const passwordFile = join(files.path, 'password');
+    await writeFile(passwordFile, 'spring');
+    await using scene = await openHealthyScene({
+      hosts: 3,
+      etcdFlags: ['--bcrypt-cost', '4'],
+      overrides: () => ({ etcd: { auth: { user: 'root', passwordFile } } }),
+    });
+    const [h1, , h3] = threeOf(scene);
+    await scene.lab.ctl(h1, 'user', 'add', 'root:spring');
+    await scene.lab.ctl(h1, 'user', 'grant-role', 'root', 'root');
+    await scene.lab.ctl(h1, 'auth', 'enable');
+    await loseMembers(scene, [h3]);
 
-  const { exitCode, stderr } = await scene.lab.cli(h3, 'member', 'rejoin', '--yes');
-  expect(exitCode === 0 || stderr).toBe(true);
-  await scene.lab.ctl(h3, '--user', 'root:spring', 'put', 'key', 'value');
-});
+    const { exitCode, stderr } = await scene.lab.cli(h3, 'member', 'rejoin', '--yes');
+    expect(exitCode === 0 || stderr).toBe(true);
+    await scene.lab.ctl(h3, '--user', 'root:spring', 'put', 'key', 'value');
+  },
+);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { makeRecipients } from '../../support/age-recipients.ts';
+import { variant } from '../../support/all-cases.ts';
 import { freePorts } from '../../support/free-port.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { MOUNTED } from '../../support/stores/directory-store-fixture.ts';
@@ -174,36 +175,39 @@ test('the agent warns of a former key at a reload and at its start, and applies 
   expect((await lab.agentLog(host)).match(warning)).toHaveLength(2);
 });
 
-test('a mixture of recipients that an earlier release accepted stops no copy, but a reload refuses a new one', async () => {
-  await using store = await temporaryDirectory(MOUNTED);
-  const { classic, hybrid } = (await makeRecipients()).recipients;
-  const snapshotsFor = (...encryptTo: string[]) => ({
-    offsite: { directory: { path: store.path }, encryptTo },
-  });
-  await using scene = await openHealthyScene({
-    hosts: 1,
-    configure: (config) => ({ ...config, snapshots: snapshotsFor(classic, hybrid) }),
-  });
-  const { lab } = scene;
-  const host = lab.host(0);
-  const mixture = expect.stringContaining('encryptTo: mixes post-quantum') as string;
-  expect(await lab.agentLog(host)).toEqual(mixture);
-  await save(scene, host);
-  expect(await lab.cli(host, 'snapshot', 'push')).toMatchObject({ exitCode: 0 });
-  expect(await lab.cli(host, 'config', 'check', '--config', host.configFile)).toMatchObject({
-    exitCode: 2,
-    stderr: mixture,
-  });
-  const { hosts } = await lab.ask(host, 'doctor', { all: false });
-  expect(hosts[0]?.checks.find(({ id }) => id === 'agent.config')).toMatchObject({
-    status: 'fail',
-    found: mixture,
-  });
+variant(
+  'a mixture of recipients that an earlier release accepted stops no copy, but a reload refuses a new one',
+  async () => {
+    await using store = await temporaryDirectory(MOUNTED);
+    const { classic, hybrid } = (await makeRecipients()).recipients;
+    const snapshotsFor = (...encryptTo: string[]) => ({
+      offsite: { directory: { path: store.path }, encryptTo },
+    });
+    await using scene = await openHealthyScene({
+      hosts: 1,
+      configure: (config) => ({ ...config, snapshots: snapshotsFor(classic, hybrid) }),
+    });
+    const { lab } = scene;
+    const host = lab.host(0);
+    const mixture = expect.stringContaining('encryptTo: mixes post-quantum') as string;
+    expect(await lab.agentLog(host)).toEqual(mixture);
+    await save(scene, host);
+    expect(await lab.cli(host, 'snapshot', 'push')).toMatchObject({ exitCode: 0 });
+    expect(await lab.cli(host, 'config', 'check', '--config', host.configFile)).toMatchObject({
+      exitCode: 2,
+      stderr: mixture,
+    });
+    const { hosts } = await lab.ask(host, 'doctor', { all: false });
+    expect(hosts[0]?.checks.find(({ id }) => id === 'agent.config')).toMatchObject({
+      status: 'fail',
+      found: mixture,
+    });
 
-  await configure(host, { snapshots: YEARLY });
-  await reload(scene, host, 'agent is ready');
-  await configure(host, { snapshots: snapshotsFor(hybrid) });
-  await reload(scene, host, 'agent is ready');
-  await configure(host, { snapshots: snapshotsFor(hybrid, classic) });
-  expect(await reload(scene, host, 'the old settings stay')).toEqual(mixture);
-});
+    await configure(host, { snapshots: YEARLY });
+    await reload(scene, host, 'agent is ready');
+    await configure(host, { snapshots: snapshotsFor(hybrid) });
+    await reload(scene, host, 'agent is ready');
+    await configure(host, { snapshots: snapshotsFor(hybrid, classic) });
+    expect(await reload(scene, host, 'the old settings stay')).toEqual(mixture);
+  },
+);

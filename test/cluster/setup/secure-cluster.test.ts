@@ -1,7 +1,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { RUNS_ALL } from '../../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../../support/all-cases.ts';
 import { makeCertificates } from '../../support/certificates.ts';
 import type { LabHost } from '../../support/lab-cluster.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -83,7 +83,7 @@ test('on IPv6, with TLS and certificates for clients, members and agents, the ce
   for (const host of scene.hosts) expect(await scene.lab.agentLog(host)).not.toMatch(/^\(node:\d+\)/m);
 });
 
-test('with the certificates that etcd creates, rejoin and restore work after disks are lost', async () => {
+variant('with the certificates that etcd creates, rejoin and restore work after disks are lost', async () => {
   const ctlFlags = ['--insecure-skip-tls-verify', '--insecure-transport=false'];
   await using scene = await openHealthyScene({ hosts: 3, autoTls: true, ctlFlags });
   const { lab } = scene;

@@ -8,7 +8,7 @@ import { snapshotManifest } from '../../../src/formats/snapshot/snapshot-manifes
 import { createIdentity } from '../../../src/host/identity/create-identity.ts';
 import { joinCluster } from '../../../src/mesh/invitation/join-cluster.ts';
 import { lineOf } from '../../../src/recovery/restore/journal/journal-lines.ts';
-import { RUNS_ALL } from '../../support/all-cases.ts';
+import { RUNS_ALL, variant } from '../../support/all-cases.ts';
 import { LIFEBOAT, type LabHost, type LabOptions } from '../../support/lab-cluster.ts';
 import { identityOf } from '../../support/lab-identity.ts';
 import { QUICK_NODE } from '../../support/quick-node/quick-node.ts';
@@ -253,26 +253,30 @@ const GATE_DAMAGES = DAMAGES.filter(([name]) => name !== 'empty');
 
 describe.each(RUNS_ALL ? DAMAGES : GATE_DAMAGES)('files that are %s', (...damage) => {
   const isNewer = damage[1] === ofNewerVersion;
+  const unlessNewer = isNewer ? variant : test;
 
-  test('do not disturb the agent if no decision depends on them, and a hold stays a hold', async () => {
-    const { lab } = scene;
-    await lab.stopAgent(host, 'SIGKILL');
-    const written = await damageFiles(namesOf([...FILES.harmless, ...FILES.hold]), damage);
-    await lab.startAgent(host);
+  unlessNewer(
+    'do not disturb the agent if no decision depends on them, and a hold stays a hold',
+    async () => {
+      const { lab } = scene;
+      await lab.stopAgent(host, 'SIGKILL');
+      const written = await damageFiles(namesOf([...FILES.harmless, ...FILES.hold]), damage);
+      await lab.startAgent(host);
 
-    const [oldPlan = ''] = namesOf([/^state\/plans\//]);
-    const hash = oldPlan.slice('state/plans/'.length, -'.json'.length);
-    const refusal = await refused(scene, host, 'restore', 'run', '--confirm', hash);
-    expect(refusal).toMatchObject(isNewer ? TOO_NEW : DAMAGED);
-    expect(refusal.message).toContain(pathOf(oldPlan));
-    expect(refusal.message).toContain(isNewer ? UPGRADE : '`lifeboat restore plan`');
-    await expectWorking();
+      const [oldPlan = ''] = namesOf([/^state\/plans\//]);
+      const hash = oldPlan.slice('state/plans/'.length, -'.json'.length);
+      const refusal = await refused(scene, host, 'restore', 'run', '--confirm', hash);
+      expect(refusal).toMatchObject(isNewer ? TOO_NEW : DAMAGED);
+      expect(refusal.message).toContain(pathOf(oldPlan));
+      expect(refusal.message).toContain(isNewer ? UPGRADE : '`lifeboat restore plan`');
+      await expectWorking();
 
-    expect((await lab.ask(host, 'status', {})).etcd.heldBy).toBe('unknown');
-    expect(await readFile(pathOf('state/hold'))).toEqual(written.get(pathOf('state/hold')));
-    await lab.json(host, 'restore', 'release', '--yes');
-    expect((await lab.ask(host, 'status', {})).etcd.heldBy).toBeUndefined();
-  });
+      expect((await lab.ask(host, 'status', {})).etcd.heldBy).toBe('unknown');
+      expect(await readFile(pathOf('state/hold'))).toEqual(written.get(pathOf('state/hold')));
+      await lab.json(host, 'restore', 'release', '--yes');
+      expect((await lab.ask(host, 'status', {})).etcd.heldBy).toBeUndefined();
+    },
+  );
 
   test('stop the start if decisions depend on them, and the error leads out', async () => {
     await scene.lab.stopAgent(host, 'SIGKILL');
@@ -301,7 +305,7 @@ describe.each(RUNS_ALL ? DAMAGES : GATE_DAMAGES)('files that are %s', (...damage
     expect(await readFile(pathOf('state/lineage.json'), 'utf8')).toContain(operation);
   });
 
-  test('make an operation stuck if they are its journal or its release, until a release', async () => {
+  unlessNewer('make an operation stuck if they are its journal or its release, until a release', async () => {
     const code = isNewer ? 'FORMAT_TOO_NEW' : 'JOURNAL_DAMAGED';
     const release = `state/operations/${operation}/release.json`;
     await scene.lab.stopAgent(host, 'SIGKILL');
@@ -316,7 +320,7 @@ describe.each(RUNS_ALL ? DAMAGES : GATE_DAMAGES)('files that are %s', (...damage
   });
 });
 
-test('a damaged key or certificate stops the start, and the host joins again with a new key', async () => {
+variant('a damaged key or certificate stops the start, and the host joins again with a new key', async () => {
   await scene.lab.stopAgent(host, 'SIGKILL');
   let message = '';
   for (const name of namesOf(FILES.key)) {
@@ -361,23 +365,26 @@ test('the table covers every file of the agent', async () => {
   expect(uncovered).toEqual([]);
 });
 
-test('the only host of a cluster works again after the advice for its list of agents, key and history', async () => {
-  await using alone = await openScene({ ...LAB, hosts: 1 });
-  const only = alone.lab.host(0);
-  await initialize(only);
-  for (const [name, beginning] of [
-    ['agents.pem', 'mv'],
-    ['key.pem', 'rm'],
-  ] as const) {
-    await writeFile(pathOf(`state/identity/${name}`, only), '');
-    await expect(initialize(only)).rejects.toThrow(name);
-    const { message } = await refusedStart(only);
-    await shell(commandIn(message, beginning));
-    expect(commandIn(message, 'lifeboat init')).toBe('lifeboat init');
+variant(
+  'the only host of a cluster works again after the advice for its list of agents, key and history',
+  async () => {
+    await using alone = await openScene({ ...LAB, hosts: 1 });
+    const only = alone.lab.host(0);
     await initialize(only);
-  }
-  await writeFile(pathOf('state/lineage.json', only), '');
-  await shell(commandIn((await refusedStart(only)).message, 'mv'));
-  await alone.lab.startAgent(only);
-  await expectWorking(alone, only);
-});
+    for (const [name, beginning] of [
+      ['agents.pem', 'mv'],
+      ['key.pem', 'rm'],
+    ] as const) {
+      await writeFile(pathOf(`state/identity/${name}`, only), '');
+      await expect(initialize(only)).rejects.toThrow(name);
+      const { message } = await refusedStart(only);
+      await shell(commandIn(message, beginning));
+      expect(commandIn(message, 'lifeboat init')).toBe('lifeboat init');
+      await initialize(only);
+    }
+    await writeFile(pathOf('state/lineage.json', only), '');
+    await shell(commandIn((await refusedStart(only)).message, 'mv'));
+    await alone.lab.startAgent(only);
+    await expectWorking(alone, only);
+  },
+);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { GATE_SEEDS } from '../gate-seeds.ts';
+import { GATE_SEEDS, MATRIX_SEEDS } from '../gate-seeds.ts';
 import { scenarioOf } from '../generate.ts';
 import { scenarioLines, type Scenario, type Step } from '../scenario.ts';
 
@@ -67,8 +67,8 @@ test('a seed means the same on every machine', () => {
   ]);
 });
 
-test('the seeds of the gate have every kind of step, and every choice of the generator', () => {
-  const covered = new Set(GATE_SEEDS.map(scenarioOf).flatMap(choicesOf));
+test('the seeds of the gate and the matrix have every kind of step, and every choice of the generator', () => {
+  const covered = new Set([...GATE_SEEDS, ...MATRIX_SEEDS].map(scenarioOf).flatMap(choicesOf));
   const all = new Set([...Object.keys(KINDS).map((kind) => `kind: ${kind}`), ...MANY.flatMap(choicesOf)]);
   expect([...all].filter((choice) => !covered.has(choice))).toEqual([]);
 });

@@ -91,7 +91,7 @@ describe.skipIf(reason !== undefined)(`three members in containers${inBrackets(r
     await expectEverywhere(contents.old);
   });
 
-  test('roll back if one container cannot start on the new data', async () => {
+  variant('roll back if one container cannot start on the new data', async () => {
     reportOnFailure(hosts, operator);
     const [, , victim] = hosts;
     const { plan, contents } = await interrupt(victim, 'after committing/install-member/done');
@@ -100,7 +100,7 @@ describe.skipIf(reason !== undefined)(`three members in containers${inBrackets(r
     await expectEverywhere(contents.old);
   });
 
-  test('take back a member that has lost its data', async () => {
+  variant('take back a member that has lost its data', async () => {
     reportOnFailure(hosts, operator);
     await loseData(hosts[2]);
     await operator.type(hosts[2], 'lifeboat member rejoin');

@@ -184,7 +184,7 @@ describe.skipIf(reason !== undefined)(
       await onAll(staging, (host) => host.powerCut());
     });
 
-    test('hosts with new names and only the kit replace all hosts after six commands', async () => {
+    variant('hosts with new names and only the kit replace all hosts after six commands', async () => {
       await storeCopy('/last/copy');
       await site.production.put('/only/in/the/log');
       await expect

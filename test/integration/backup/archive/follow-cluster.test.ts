@@ -5,6 +5,7 @@ import { stretchesOf } from '../../../../src/backup/pieces/coverage.ts';
 import { connectEtcd } from '../../../../src/etcd/client/client.ts';
 import { listSegments } from '../../../../src/etcd/wal/records/segments.ts';
 import { processesUsing } from '../../../../src/host/procfs/open-files.ts';
+import { withVariants } from '../../../support/all-cases.ts';
 import { startMembers, type EtcdMember } from '../../../support/etcd/etcd-members.ts';
 import { etcdctl } from '../../../support/etcd/etcd-process.ts';
 import { putMany } from '../../../support/etcd/put-many.ts';
@@ -33,10 +34,12 @@ async function hasInLog({ dataDir }: EtcdMember, text: string): Promise<boolean>
   return (await readFile(segment?.path ?? '')).includes(text);
 }
 
-test.each([
-  { how: 'entries', writes: 3, stretches: 1 },
-  { how: 'a raft snapshot', writes: BEYOND_CATCH_UP, stretches: 2 },
-])('a write that a new leader replaces with $how never appears', async ({ writes, stretches }) => {
+test.each(
+  withVariants(
+    [{ how: 'entries', writes: 3, stretches: 1 }],
+    [{ how: 'a raft snapshot', writes: BEYOND_CATCH_UP, stretches: 2 }],
+  ),
+)('a write that a new leader replaces with $how never appears', async ({ writes, stretches }) => {
   await using directory = await temporaryDirectory();
   await using cluster = await startMembers(3);
   const roles = await Promise.all(cluster.members.map(isLeader));
