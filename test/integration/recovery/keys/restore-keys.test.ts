@@ -158,7 +158,7 @@ test('a dry run writes nothing, asks nothing, and shows what a run would do', as
   const { exitCode, stdout } = await scene.restoreKeys([snapshot, '--prefix', '/', '--dry-run']);
   expect(exitCode).toBe(0);
   expect(stdout).toMatch(/create +1 missing in the cluster/);
-  expect(stdout).toMatch(/CREATE +SNAPSHOT +SIZE\n +\/a +2 +1 B/);
+  expect(stdout).toMatch(/CREATE +MOD REVISION +SIZE\n +\/a +2 +1 B/);
   expect(await scene.revision()).toBe(revision);
 });
 
