@@ -17,7 +17,10 @@ test('after a clock was ahead, the newest data is kept, found and watched', asyn
   await using scene = await openHealthyScene({
     hosts: 1,
     env: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(CLOCK_AHEAD)}` },
-    configure: (config) => ({ ...config, snapshots: { keep: 2, schedule: { cron: '0 0 1 1 *', jitterSeconds: 0 } } }),
+    configure: (config) => ({
+      ...config,
+      snapshots: { keep: 2, schedule: { cron: '0 0 1 1 *', jitterSeconds: 0 } },
+    }),
   });
   const host = scene.lab.host(0);
   for (const prefix of ['a', 'b']) {
