@@ -145,9 +145,9 @@ function servingText({ hosts }: ClusterEvidence, { clusterId }: ClusterAssessmen
   const present = servingHosts(hosts).find((host) => clusterOfHost(host) === clusterId)?.etcd?.members;
   const voters = lists.map((list) => list.filter(({ isLearner }) => isLearner !== true).length);
   const members = Math.max(serving, ...voters) || hosts.length;
-  const kind = (present ?? lists.flat()).some(({ isLearner }) => isLearner === true)
-    ? 'voting member'
-    : 'member';
+  const known = present ?? lists.flat();
+  const voterNames = known.filter(({ isLearner }) => isLearner !== true).map(({ name }) => name);
+  const kind = known.every(({ name }) => voterNames.includes(name)) ? 'member' : 'voting member';
   return `${serving} of ${members === 1 ? `1 ${kind} serves` : `${members} ${kind}s serve`}`;
 }
 

@@ -17,6 +17,8 @@ test('after a clock was ahead, the newest data is kept, found and watched', asyn
   await using scene = await openHealthyScene({
     hosts: 1,
     env: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(CLOCK_AHEAD)}` },
+    // The run that the next agent starts at once needs a member that serves.
+    overrides: () => ({ supervisor: { onAgentStop: 'leave' } }),
     configure: (config) => ({
       ...config,
       snapshots: { keep: 2, schedule: { cron: '0 0 1 1 *', jitterSeconds: 0 } },

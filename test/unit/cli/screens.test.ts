@@ -1,4 +1,4 @@
-import { test } from 'vitest';
+import { expect, test } from 'vitest';
 import { clusterStatusText } from '../../../src/cli/host/cluster-status.ts';
 import { operationText } from '../../../src/cli/restore/operation-text.ts';
 import type { ShownPlan } from '../../../src/cli/restore/plan-loss.ts';
@@ -119,4 +119,21 @@ test.for<[string, () => string[]]>([
   ],
 ])('the screen %s fits a terminal, and is as reviewed', async ([name, render]) => {
   await expectScreen(name, render());
+});
+
+test('a host that still lists a promoted member as a learner does not change the headline', () => {
+  const knownMembers = members.map((member) => ({ ...member, isLearner: member.name === members[2]?.name }));
+  const [headline] = statusScreen([serving(1, false), stopped(2, 100), { ...stopped(3, 100), knownMembers }]);
+  expect(headline).toBe('The cluster has no quorum: 0 of 3 members serve.');
+});
+
+test.each([
+  [{ uploader: 'h1' }, false],
+  [{}, true],
+])('a stored log counts as an off-site copy before an agent has listed its base: %j', (log, hasAlarm) => {
+  const summaries = three.map((host) => {
+    const { offsiteDataAt: _, ...summary } = summaryOf(host);
+    return { ...summary, vitals: summary.vitals && { ...summary.vitals, log } };
+  });
+  expect(statusScreen(three, summaries).join().includes('No off-site copy is known')).toBe(hasAlarm);
 });

@@ -31,12 +31,18 @@ export function findClusterProblems(
     );
   // That problem says the same, and has the steps that work.
   const onlyReads = hosts.some(({ offsite }) => offsite?.isReadOnly === true);
-  const isExplained = onlyReads || isStoreUpdating(hosts) || summaries.some(knowsOffsiteCopy);
+  const hasCopy = summaries.some(knowsOffsiteCopy) || hosts.some(findsLogStored);
+  const isExplained = onlyReads || isStoreUpdating(hosts) || hasCopy;
   return mostUrgentFirst([
     ...findProblems({ hosts, isComplete }),
     ...unreported,
     ...(isExplained ? [] : [noOffsiteCopy(hosts)]),
   ]);
+}
+
+/** The uploader of the log knows of a base in the store before the agent has listed that copy. */
+function findsLogStored({ log, atRisk }: ReportingHost): boolean {
+  return log?.uploader !== undefined && atRisk?.seconds !== undefined && atRisk.hasHole !== true;
 }
 
 function noOffsiteCopy(hosts: readonly ReportingHost[]): KnownProblem {
