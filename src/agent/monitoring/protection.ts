@@ -6,7 +6,11 @@ import type { AtRisk, LogStatus } from '../../formats/log/log-status.ts';
 import type { HostVitals } from '../../formats/status/host-vitals.ts';
 import { quorumOfMember } from '../../health/assessment/members/member-quorum.ts';
 import { describeLog, type LogFacts } from '../../health/assessment/protection/describe-log.ts';
-import { isResuming, storeUpdateOf } from '../../health/assessment/protection/store-update.ts';
+import {
+  isResuming,
+  storeUpdateOf,
+  TAKE_OVER_SECONDS,
+} from '../../health/assessment/protection/store-update.ts';
 import {
   checkedRisk,
   writesAtRisk,
@@ -37,8 +41,6 @@ export type ProtectionParts = Pick<
 const DISK_TIMEOUT_MS = 1000;
 const VOTER_TIMEOUT_MS = 3000;
 const WATCH_INTERVAL_MS = 15_000;
-/** The time within which another host takes over the uploads. */
-const TAKE_OVER_SECONDS = 60;
 
 /** Tells how well the store and the log protect the data of this host. */
 export class Protection {

@@ -20,7 +20,7 @@ export interface Withheld {
 
 /** What a host knows about the log of its chain in the store. Times are milliseconds since 1970. */
 export interface LogUploadState {
-  /** When this agent began with the member's present chain: at its start, or after a restore or an undo. */
+  /** When this agent first saw the present chain: at its start, or after a restore or an undo. */
   readonly beganAtMs?: number | undefined;
   /** The agent that uploads. Missing until one has. */
   readonly uploader?: string | undefined;

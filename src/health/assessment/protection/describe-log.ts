@@ -12,7 +12,7 @@ import { coveredListOf } from './covered-times.ts';
 
 /** Looks may fail this long without a report, as each start and election fails one or two. */
 const PROBLEM_GRACE_MS = 5000;
-/** After a member has begun to serve, the first good look may take this long. */
+/** Looks may fail this long after a member begins to serve, without a report. */
 const START_GRACE_MS = 15_000;
 /** How long a look, or the snapshot after a gap, may take before the status reports it. */
 const WORK_GRACE_MS = 60_000;

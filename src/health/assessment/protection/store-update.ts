@@ -7,8 +7,8 @@ import type { HostVitals } from '../../../formats/status/host-vitals.ts';
 const PATIENCE_MS = 5 * 60_000;
 /** A throttled upload (docs/benchmarks.md). */
 const SLOW_BYTES_PER_MS = 2500;
-/** The first piece after a pause gets this long. That includes a change of the uploader. */
-const RESUME_MS = 60_000;
+/** The time within which another host takes over the uploads. */
+export const TAKE_OVER_SECONDS = 60;
 
 export interface UpdateFacts {
   /** Since when this host has been about to look at the store, or to upload. */
@@ -34,11 +34,11 @@ interface ResumeFacts {
 }
 
 /**
- * Whether the uploads have just begun again, and the store was last complete long before. The cluster can
- * have been idle or stopped in between, so that time would overstate the loss.
+ * Whether the uploads have just begun again, and the store was last complete long ago. The cluster
+ * may have been idle or stopped since then, so the age of the store would overstate the loss.
  */
 export function isResuming({ resumedAtMs, completeAtMs = resumedAtMs }: ResumeFacts, nowMs: number): boolean {
-  const isRecent = (timeMs: number): boolean => Math.abs(nowMs - timeMs) < RESUME_MS;
+  const isRecent = (timeMs: number): boolean => Math.abs(nowMs - timeMs) < TAKE_OVER_SECONDS * 1000;
   return isRecent(resumedAtMs) && !isRecent(completeAtMs);
 }
 
