@@ -28,7 +28,7 @@ import type { Run } from './terminal.ts';
 
 const noServer = whyNoS3Server();
 const REASON = noServer === undefined ? '' : ` (${noServer})`;
-const BUCKET_AWAY_SECONDS = RUNS_ALL ? 300 : 5;
+const BUCKET_AWAY_SECONDS = 300;
 /** A member sends a raft snapshot to a follower that lacks more entries than this. */
 const KEPT_ENTRIES = 5000;
 const SEGMENT_MEGABYTES = 64;

@@ -134,13 +134,8 @@ variant(
 
     const { plan: made } = await scene.lab.ask(h3, 'member.plan', { replace: 'h3' });
     scene.lab.ask(h3, 'member.join', { planHash: made.hash, requestedBy: 'test' }).catch(() => undefined);
-    for (const step of ['remove-members', 'add-member', 'join', 'promote']) {
-      await expect.poll(() => stepsAt(h3), { ...PATIENT, interval: 5 }).toContain(step);
-      await scene.lab.stopAgent(h3, 'SIGKILL');
-      await scene.lab.startAgent(h3);
-    }
+    await expectJoinsDespiteKills(scene, h3, ['remove-members', 'add-member', 'join', 'promote']);
 
-    await expect.poll(() => fenceAt(scene, h3), PATIENT).toEqual({ state: undefined, process: 'running' });
     await expectThreeMembers(scene, clusterId);
     const held = await contentsOf(scene, h1);
     expect(held).toHaveLength(400);
@@ -168,13 +163,8 @@ variant('a member whose data etcd refuses comes back, though its agent is killed
   expect(made.setAside).toHaveLength(2);
   scene.lab.ask(h3, 'member.join', { planHash: made.hash, requestedBy: 'test' }).catch(() => undefined);
   const steps = ['fence', 'stop', 'check-quorum', 'test-start', 'set-aside', 'remove-members', 'add-member'];
-  for (const step of [...steps, 'join', 'start', 'promote', 'verify', 'lift-fence']) {
-    await expect.poll(() => stepsAt(h3), { ...PATIENT, interval: 5 }).toContain(step);
-    await scene.lab.stopAgent(h3, 'SIGKILL');
-    await scene.lab.startAgent(h3);
-  }
+  await expectJoinsDespiteKills(scene, h3, [...steps, 'join', 'start', 'promote', 'verify', 'lift-fence']);
 
-  await expect.poll(() => fenceAt(scene, h3), PATIENT).toEqual({ state: undefined, process: 'running' });
   await expectThreeMembers(scene, clusterId);
   const held = await contentsOf(scene, h1);
   expect(held).toHaveLength(400);
@@ -389,3 +379,13 @@ variant(
     expect((await members()).join()).not.toContain(id);
   },
 );
+
+/** Kills the agent at each of these steps of its join, and waits until its member runs. */
+async function expectJoinsDespiteKills(scene: Scene, host: LabHost, steps: readonly string[]): Promise<void> {
+  for (const step of steps) {
+    await expect.poll(() => stepsAt(host), { ...PATIENT, interval: 5 }).toContain(step);
+    await scene.lab.stopAgent(host, 'SIGKILL');
+    await scene.lab.startAgent(host);
+  }
+  await expect.poll(() => fenceAt(scene, host), PATIENT).toEqual({ state: undefined, process: 'running' });
+}
